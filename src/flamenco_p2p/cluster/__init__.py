@@ -7,5 +7,5 @@ belongs to the farm. `manager_role` starts the manager on the node that leads.
 
 Each pair of nodes has one connection, on the node's HTTP port, so one firewall rule is enough.
 Consensus shares the event loop with the API, so a stall of the loop stalls the node. That is why no
-large data is decoded there.
+large data is decoded on the event loop.
 """

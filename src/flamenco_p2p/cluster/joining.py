@@ -32,7 +32,10 @@ T = TypeVar("T")
 
 
 async def join_by_address(membership: Membership, named: Address) -> Meeting:
-    """Raises `Refused` or `Conflict` with the reason why the two cannot meet."""
+    """Connect this node with the machine at the address `named`, and return the outcome.
+
+    Raises `Refused` or `Conflict` with the reason why the two machines cannot meet.
+    """
     at, answer = await _knock(membership, named)
     if at.port == membership.port() and await asyncio.to_thread(Networks().is_own, at.host):
         raise Conflict("That is this machine.", remedy="Enter the address of the other one.")
@@ -45,7 +48,8 @@ async def join_by_address(membership: Membership, named: Address) -> Meeting:
         return Meeting(outcome="locked")
     async with membership.joining, _as_requested(membership, at):
         met = await _shake_hands(membership, at)
-        if isinstance(met, ForeignNode):  # a new node has taken over the farm's name meanwhile
+        # A new node takes over the other farm's name after a refusal, so a second try can work.
+        if isinstance(met, ForeignNode):
             met = await _shake_hands(membership, at)
         if isinstance(met, Greeting):
             return await _await_one_farm(membership, met)
@@ -64,18 +68,23 @@ async def join_by_address(membership: Membership, named: Address) -> Meeting:
 
 
 async def _knock(membership: Membership, named: Address) -> tuple[Address, Answer]:
-    """Return where a node answers, and what it says to a plain request of this one."""
+    """Find the IP address at which a node answers, and return it with the node's HTTP answer.
+
+    Raises `Refused` if no node answers.
+    """
     failure = Refused(
         f"No machine is called “{named.host}” on this network.",
         remedy="Enter the address that its own page shows under “Add a machine”.",
     )
-    headers = {NODE_HEADER: format_id(membership.node)}  # a farm offers to allow its own members
+    # The id lets a farm that refuses this address recognise a member, and offer to allow it.
+    headers = {NODE_HEADER: format_id(membership.node)}
     for at in await resolve(named):
         try:
             async with Connection(url_of(at)) as node:
                 path = routes.CONNECT_PEER.path
                 answer = await node.call("GET", path, headers=headers, limit_s=ANSWER_S)
-            answer.read_as(Error)  # as this is no request for a WebSocket
+            # A node answers with an error, because this request asks for no WebSocket.
+            answer.read_as(Error)
         except FarmUnreachable as error:
             failure = _unreachable(at, is_refused=error.is_due_to(ConnectionRefusedError))
         except StrangeAnswer:
@@ -103,7 +112,10 @@ def _unreachable(at: Address, *, is_refused: bool) -> Refused:
 
 @asynccontextmanager
 async def _as_requested(membership: Membership, at: Address) -> AsyncIterator[None]:
-    """Apply the rules for a machine that a person has named, also of a farm that this one left."""
+    """Treat an address, while the context lasts, as if a person had given it with `--join`.
+
+    This node may then also return to a farm that it has left.
+    """
     config = membership.config
     before = config.join, config.returns
     config.join, config.returns = (*config.join, url_of(at)), True
@@ -114,7 +126,11 @@ async def _as_requested(membership: Membership, at: Address) -> AsyncIterator[No
 
 
 async def _shake_hands(membership: Membership, at: Address) -> Greeting | ForeignNode | None:
-    """Return the greeting of the connected node, or the node that did not fit; None: neither."""
+    """Dial an address and wait for the outcome of the handshake.
+
+    Return the peer's greeting if it is connected, a `ForeignNode` if it has another farm or an
+    incompatible version, and None if neither happens in time.
+    """
     began_s = clock.steady_s()
 
     def outcome() -> Greeting | ForeignNode | None:
@@ -158,7 +174,7 @@ def _why_not_connected(membership: Membership, at: Address, answer: Answer) -> C
 
 
 async def _wait_for(look: Callable[[], T], limit_s: float) -> T:
-    """Return the first true result, or the last one."""
+    """Call `look` until its result is true or the time is over; return the last result."""
     until_s = clock.steady_s() + limit_s
     while not (result := look()) and clock.steady_s() < until_s:  # noqa: ASYNC110 -- rare and short
         await asyncio.sleep(_LOOK_EVERY_S)

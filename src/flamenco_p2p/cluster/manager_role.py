@@ -26,7 +26,8 @@ INHERITED_DELAY_VOTER_S, INHERITED_DELAY_LEARNER_S = 60.0, 300.0
 
 MAINTENANCE_INTERVAL_S = 2.0
 ONLINE_S = 5.0
-IGNORE_ABSENT_AFTER_S = 7 * 86_400.0  # members away for longer are not waited for
+# Members that are away for longer do not keep the farm's tables at an old level.
+IGNORE_ABSENT_AFTER_S = 7 * 86_400.0
 LEVEL_WAIT_FILE = "level-wait.json"
 
 
@@ -35,7 +36,7 @@ class ManagerRole(Protocol):
         """Manage the farm; assign no tasks of existing jobs for `inherited_wait_s`."""
 
     def release_inherited_jobs(self) -> None:
-        """Assign tasks of existing jobs now, because no other part of the farm does."""
+        """Assign tasks of existing jobs now, because no other part of a split farm does so."""
 
     async def stop_managing(self) -> None: ...
 
@@ -76,7 +77,7 @@ class LeaderDuties:
         """Start the manager once all committed entries are applied, if this node still leads."""
         if not await self._replica.wait_caught_up():
             return
-        with suppress(FarmError):  # maintenance tries it again
+        with suppress(FarmError):  # The loop in `run` tries again later.
             await self._found_farm()
         if not self._replica.status.accepts_proposals:
             return
@@ -101,7 +102,7 @@ class LeaderDuties:
 
     async def _found_farm(self) -> None:
         """Give a new farm its permanent id and its trusted networks. Raises `FarmError`."""
-        async with self._founding:  # the manager asks for this, too, when it starts
+        async with self._founding:  # `run` and the manager's start may both get here.
             if self._membership.farms:
                 return
             network_ids = await self._membership.networks.trust_for_new_farm()
@@ -124,16 +125,16 @@ class LeaderDuties:
                 await self._replica.propose(admission)
 
     async def _raise_level(self) -> None:
-        """Raise the farm's tables to the newest level that all members support.
+        """Raise the farm's tables to the newest level (version) that all members support.
 
-        Members that are away count, too: an older program could not take part any more.
+        Members that are away count, too: an older program could not take part after its return.
         """
         known, now_s = self._membership.farm_level, clock.steady_s()
         voters = {node_id_of(voter) for voter in self._replica.status.voters}
         levels = {self._membership.node: self._membership.level} | {
             node: greeting.feature
             for node, greeting in self._membership.greetings.items()
-            if greeting.feature >= known  # older ones take no part already
+            if greeting.feature >= known  # Nodes below the farm's level take no part anyway.
             and now_s - self._membership.last_seen_s.get(node, now_s) < IGNORE_ABSENT_AFTER_S
         }
         level = min(levels.values())
@@ -144,7 +145,10 @@ class LeaderDuties:
             log.info("the farm is at level %d now", level)
 
     async def _awaits_unmet_members(self) -> bool:
-        """Wait a week, across restarts, for members whose versions this process has not learned."""
+        """Return whether to keep waiting for members whose versions this run has not learned.
+
+        The wait lasts a week, also across restarts.
+        """
         membership = self._membership
         members = membership.nodes.keys() & membership.address_book.nodes()
         if members <= membership.greetings.keys():
@@ -157,7 +161,7 @@ class LeaderDuties:
 def _waiting_since_ms(path: Path, level: int) -> int:
     if since_ms := (read_json(path, dict[int, int]) or {}).get(level):
         return since_ms
-    with suppress(OSError):  # the week then begins later
+    with suppress(OSError):  # If the time cannot be saved, the wait only begins later.
         write_quickly(path, json.encode({level: clock.now_ms()}), private=True)
     return clock.now_ms()
 
@@ -165,9 +169,9 @@ def _waiting_since_ms(path: Path, level: int) -> int:
 def _inherited_jobs_delay_s(status: e.RaftStatus) -> float:
     """Return how long a minority of the farm leaves existing jobs alone.
 
-    The other part may work on them. Otherwise workstations that an access point has cut off from
-    each other would all render the same job. The delay ends with the generation, and when the
-    missing voters are back.
+    The other part of the farm may work on these jobs. Without the delay, workstations that an
+    access point has cut off from each other would all render the same job. The delay ends early if
+    the parts merge, or the missing voters are back.
     """
     if not status.incomplete or not status.missing_voters:
         return 0.0

@@ -1,4 +1,4 @@
-"""Membership: which nodes to accept, and what is known about them."""
+"""Decide which nodes this node accepts, and keep what it knows about them."""
 
 from __future__ import annotations
 
@@ -38,16 +38,22 @@ from flamenco_p2p.wire.cluster.peer_protocol import MAX_CARDS, Address, Greeting
 
 log = logging.getLogger(__name__)
 
-MAX_TOLD = 4  # of a node's own addresses; those that have worked need room, too
+# Only this many of the addresses that a node reports are kept, so that addresses that have worked
+# keep their place in the address book.
+MAX_TOLD = 4
 REFUSAL_VALID_S = 5.0
-TEMPORARY_KEPT_S = 10.0  # longer than a handshake
-NAMED_HOST_S = 600.0  # a person may take a while to accept the other farm
+TEMPORARY_KEPT_S = 10.0  # This is longer than a handshake takes.
+NAMED_HOST_S = 600.0  # A person may take a while to accept the other farm.
 
-FARMS_TO_REJOIN = "returns-to"  # written by version 0.1.0 before it deleted its data
+# Version 0.1.0 wrote this file before it deleted its data, to find its farm again.
+FARMS_TO_REJOIN = "returns-to"
 
 
 class ForeignNode(Struct, frozen=True):
-    """A node of another farm, and when it was met (steady seconds)."""
+    """A node that did not connect, as it has another farm or an incompatible version.
+
+    `seen_s` is when it was met, on the steady clock.
+    """
 
     greeting: Greeting
     url: str
@@ -56,7 +62,7 @@ class ForeignNode(Struct, frozen=True):
 
 @dataclass(eq=False)
 class Membership(NetworkPolicy):
-    """Who this node is, and what it knows about the others apart from consensus."""
+    """Who this node is, and what it knows about the other nodes apart from consensus."""
 
     config: Config
     identity: Identity
@@ -66,37 +72,41 @@ class Membership(NetworkPolicy):
 
     def __post_init__(self) -> None:
         self.node = self.identity.node
-        # Then it founds a farm even if another node finds it first.
+        # A node that looks for no other nodes founds a farm, even if another node finds it first.
         self.founds_farm = self.config.solo or not (self.config.discovery or self.config.join)
         self.address_book = AddressBook(self.folder, self.node)
         self.lock = LockState(self.folder, self.node, self.replica.reads, lambda: self.farms)
         self._refused: dict[NodeId, float] = {}
         self.networks = TrustedNetworks(self.config, self.folder, self._answers)
-        self._named_until_s: dict[str, float] = {}  # by IP address
+        # The keys are IP addresses that a person has named.
+        self._named_until_s: dict[str, float] = {}
         self.networks.listen(self._on_networks_changed)
         self.lock.connector.policy = self
-        self.cards: tuple[NetworkCard, ...] = ()  # of this machine
+        self.cards: tuple[NetworkCard, ...] = ()  # This machine's cards, for Wake-on-LAN.
         self._addresses: tuple[str, ...] = ()
         self._left = self._to_rejoin = frozenset[bytes]()
-        self._requested_farm = ""  # the name of the farm that a person told this node to join
+        self._requested_farm = ""  # The name of the farm that a person told this node to join.
         self._manager_key = b""
         self._warned_of: set[NodeId] = set()
-        self.level = 0  # the newest one that this program supports
-        # These four follow the tables.
+        self.level = 0  # The newest version of the tables that this program supports.
+        # The next four attributes mirror the farm's tables.
         self.farm_level = 0
-        self.farms: dict[FarmId, str] = {}  # oldest first, as ids contain the time
-        self.nodes: dict[NodeId, tuple[str, bytes]] = {}  # name and public key
+        self.farms: dict[FarmId, str] = {}  # The oldest farm comes first, as ids contain the time.
+        self.nodes: dict[NodeId, tuple[str, bytes]] = {}  # The values are name and public key.
         self.removed: set[NodeId] = set()
         self.greetings: dict[NodeId, Greeting] = {}
-        self.last_seen_s: dict[NodeId, float] = {}  # when absent nodes were last connected
+        self.last_seen_s: dict[NodeId, float] = {}  # When each absent node was last connected.
         self.foreign_nodes: dict[NodeId, ForeignNode] = {}
-        self.locked_farms: set[FarmId] = set()  # others that were open when they were met
-        self.incompatible_nodes: dict[NodeId, ForeignNode] = {}  # by their versions
+        # Other farms that were open when this node met them, and have been locked since.
+        self.locked_farms: set[FarmId] = set()
+        # These nodes run versions that cannot work with this one.
+        self.incompatible_nodes: dict[NodeId, ForeignNode] = {}
         self._invited_by: frozenset[FarmId] = frozenset()
-        self.is_outside = False  # of a locked farm's network
-        self.joining = asyncio.Lock()  # held while a person joins by address
+        self.is_outside = False  # True if this machine is outside its locked farm's network.
+        self.joining = asyncio.Lock()  # This lock is held while a person joins by address.
         self.transport: Transport
-        self.allows_caller: Callable[[str], bool] = lambda _: False  # by the farm's settings
+        # Tells whether the farm's settings allow callers from an IP address.
+        self.allows_caller: Callable[[str], bool] = lambda _: False
 
     async def load(self) -> None:
         self.cards = await asyncio.to_thread(power.own_cards, self.config.host)
@@ -111,14 +121,17 @@ class Membership(NetworkPolicy):
         self._left = await asyncio.to_thread(read_ids, self.folder / LEFT_FARMS_FILE)
         self._to_rejoin = await asyncio.to_thread(read_ids, self.folder / FARMS_TO_REJOIN)
         self._report_farm_identity()
-        self.transport.retry_rejected()  # they may belong to this farm now
+        self.transport.retry_rejected()  # Nodes that were rejected may belong to this farm now.
 
     async def load_networks(self, *, is_new: bool) -> None:
         hosts = {host for node in self.nodes for host in self.address_book.reached_hosts(node)}
         await self.networks.load(is_new=is_new, answered_at=hosts)
 
     def _answers(self) -> list[Answer]:
-        """On a foreign network, a member has proved its key to get such a connection."""
+        """Return the direct connections with members, as evidence of where this machine is.
+
+        On a foreign network, a member has had to prove its key to get such a connection.
+        """
         return [
             Answer(one.own_host, one.address.host, one.heard_s)
             for one in self.transport.peers.all_connections()
@@ -133,12 +146,12 @@ class Membership(NetworkPolicy):
         return self._left.difference(self.farms)
 
     def _farms(self) -> tuple[FarmId, ...]:
-        """Return the ids of this node's farm, also of one whose data it has lost or awaits."""
+        """Return the ids of this node's farm, even if its data is lost or has not arrived yet."""
         absent = ((self._to_rejoin - self._left) | self._invited_by).difference(self.farms)
         return (*self.farms, *map(FarmId, sorted(absent)))
 
     def on_access_changed(self) -> None:
-        """This node counts as a part of a locked farm as soon as that has admitted it."""
+        """Count this node as a part of a locked farm as soon as that farm has admitted it."""
         self._invited_by = self.lock.joining
         self._report_farm_identity()
 
@@ -146,7 +159,7 @@ class Membership(NetworkPolicy):
         return node in self.nodes
 
     def would_join(self, node: NodeId, address: str) -> bool:
-        """Return whether this node would connect with another one, if its farm were unlocked."""
+        """Return whether this node would connect with `node` if that node's farm were unlocked."""
         return node in self.nodes or (
             _farm_card(self.greeting()).may_change_farm
             and not self.founds_farm
@@ -161,7 +174,8 @@ class Membership(NetworkPolicy):
             case FarmIdAdded(farm=farm, name=name):
                 self.farms = dict(sorted({**self.farms, farm: name}.items()))
                 self._report_farm_identity()
-                self.transport.retry_rejected()  # they may belong to this farm now
+                # Nodes that were rejected may belong to this farm now.
+                self.transport.retry_rejected()
             case NodeChanged(node=node, public_key=key) if is_removed(key):
                 self.nodes.pop(node, None)
                 self.removed.add(node)
@@ -169,7 +183,8 @@ class Membership(NetworkPolicy):
             case NodeChanged(node=node, name=name, public_key=key):
                 self.nodes[node] = (name, key)
                 self.removed.discard(node)
-                self.networks.update()  # it may be connected already
+                # A new member that is connected already may confirm a network.
+                self.networks.update()
             case TrustedNetworkAdded(fingerprint=network_id):
                 self.networks.follow_farm({*self.networks.of_farm, network_id})
             case LevelRaised(level=level):
@@ -230,9 +245,11 @@ class Membership(NetworkPolicy):
             return "This node has left that farm."
         if self.lock.has_missed_removal(greeting.public_key, greeting.locks):
             return "That farm has removed this node."
-        is_allowed = greeting.temporary and self.allows_caller(address)  # it has no farm to accept
+        # A temporary node has no farm of its own that a person could accept, so an allowed address
+        # is enough.
+        is_allowed = greeting.temporary and self.allows_caller(address)
         ours, theirs = _farm_card(self.greeting()), _farm_card(greeting)
-        if self.founds_farm and not ours.farms:  # it will have one in a moment
+        if self.founds_farm and not ours.farms:  # This node will have a farm in a moment.
             ours = structs.replace(ours, farms=frozenset({self.node}))
         relation = members.relation_between(
             ours,
@@ -244,7 +261,8 @@ class Membership(NetworkPolicy):
             return f"This is another farm, “{self.farm_name}”."
         self.greetings[greeting.node] = greeting
         if greeting.temporary:
-            self.last_seen_s[greeting.node] = clock.steady_s()  # the handshake may still fail
+            # The node must be forgotten again even if the rest of the handshake fails.
+            self.last_seen_s[greeting.node] = clock.steady_s()
         self.foreign_nodes.pop(greeting.node, None)
         return None
 
@@ -253,7 +271,7 @@ class Membership(NetworkPolicy):
         return is_invited_outside or self.lock.access.is_outside(node) or self.is_temporary(node)
 
     def is_temporary(self, node: NodeId) -> bool:
-        """Return whether a node is temporary, as far as this one has met it lately."""
+        """Return whether a node is temporary; False if it was not met lately."""
         if node == self.node:
             return self.config.temporary
         return node in self.greetings and self.greetings[node].temporary
@@ -262,15 +280,15 @@ class Membership(NetworkPolicy):
         """Return whether a node's program can read the rows that this node would bring."""
         theirs = self.greetings.get(node)
         if self.config.temporary and theirs is not None and theirs.feature < FAIR_FAILURES:
-            return False  # an older leader would make it a voter
+            return False  # An older leader would make this temporary node a voter.
         return theirs is None or theirs.feature >= self.farm_level or self.replica.unused
 
     def _is_trusted(self, address: str) -> bool:
-        """Return whether new nodes may join from there."""
+        """Return whether new nodes may join from this IP address."""
         return self.networks.trusts(self.networks.nearby.network_id_for(address))
 
     async def look_before_meeting(self, host: str) -> None:
-        # While a peer is heard from that address, this machine has not left their network.
+        # While a peer is heard at `host`, this machine cannot have left the network they share.
         since_s, peers = clock.steady_s() - FRESH_S, self.transport.peers.all_connections()
         is_heard = any(one.address.host == host and one.heard_s > since_s for one in peers)
         if not (is_heard or self.lock.connector.locked):
@@ -288,7 +306,10 @@ class Membership(NetworkPolicy):
         return bool(key) and any(key == known for _, known in self.nodes.values())
 
     def on_named_host(self, host: str) -> None:
-        """Let a newcomer talk with that machine in a VPN, as it knows no member's key yet."""
+        """Let a new node talk for a while with the machine in a VPN that a person has named.
+
+        A new node knows no member's key yet, so it would take that machine for a stranger.
+        """
         if self.joining.locked() or _farm_card(self.greeting()).may_change_farm:
             self._named_until_s[host] = clock.steady_s() + NAMED_HOST_S
 
@@ -307,20 +328,23 @@ class Membership(NetworkPolicy):
                 self._record_details(self.greetings[peer.node])
 
     def _record_address(self, peer: Connection) -> None:
-        if peer.address.port:  # a router may forward another one than its greeting names
+        # The dialled port is recorded, as a router may forward another port than the greeting
+        # names.
+        if peer.address.port:
             self.address_book.record_reached(peer.node, peer.name, peer.address)
 
     def is_renamed(self, greeting: Greeting) -> bool:
         return greeting.node in self.nodes and self.nodes[greeting.node][0] != greeting.name
 
     def on_whole_greeting(self, greeting: Greeting) -> None:
-        """Record the details that a node withholds from strangers."""
+        """Record a peer's later greeting, which has the details that strangers are not told."""
         if (first := self.greetings.get(greeting.node)) is not None:
             self.greetings[greeting.node] = structs.replace(
                 first, name=greeting.name, manager_key=greeting.manager_key
             )
         if not greeting.temporary and (peer := self.transport.peer(greeting.node)) is not None:
-            self._record_address(peer)  # it may be back from a new one before it was missed
+            # The peer may have come back from a new address before its old connection has ended.
+            self._record_address(peer)
         self._record_details(greeting)
 
     def _record_details(self, greeting: Greeting) -> None:
@@ -331,7 +355,8 @@ class Membership(NetworkPolicy):
         self.address_book.record_cards(greeting.node, greeting.cards)
 
     def on_foreign_node(self, greeting: Greeting, url: str) -> None:
-        if greeting.temporary:  # it has no farm of its own, and says itself why it is alone
+        # A temporary node has no farm to accept, and reports its failure to join itself.
+        if greeting.temporary:
             return
         if greeting.node not in self.foreign_nodes:
             log.info("“%s” at %s belongs to another farm, “%s”", greeting.name, url, greeting.farm)
@@ -339,7 +364,7 @@ class Membership(NetworkPolicy):
         self.foreign_nodes[greeting.node] = ForeignNode(greeting, url, clock.steady_s())
 
     def on_locked_node(self, url: str) -> None:
-        """Stop offering to merge with a farm, because its node at this address is locked."""
+        """Stop offering to merge with the farm of the node at `url`, because it is locked now."""
         known = self.foreign_nodes
         farms = {farm for one in known.values() if one.url == url for farm in one.greeting.farms}
         for node in [node for node, one in known.items() if farms & {*one.greeting.farms}]:
@@ -347,7 +372,11 @@ class Membership(NetworkPolicy):
         self.locked_farms |= farms
 
     def on_join_refused(self, greeting: Greeting) -> None:
-        """Take over the name of the farm that this node was told to join, unless it has its own."""
+        """Handle a refusal by the farm that a person told this node to join.
+
+        An unused node without a farm name of its own takes over that farm's name and tries again.
+        Any other node logs how to merge the two farms.
+        """
         if self._farms_left() & set(greeting.farms):
             return
         has_no_name = self.config.farm == DEFAULT_FARM_NAME and self.replica.unused
@@ -377,7 +406,7 @@ class Membership(NetworkPolicy):
         return () if self.refuses_connections(node) else self.address_book.cards(node)
 
     def wake_machines(self, cards: tuple[NetworkCard, ...]) -> None:
-        """Wake the machines with these cards, if they are on a network of this one."""
+        """Wake the machines with these network cards, if they share a network with this machine."""
         loop = asyncio.get_running_loop()
         sending = loop.run_in_executor(None, power.send_magic_packets, cards, self.config.host)
         sending.add_done_callback(asyncio.Future.exception)
@@ -406,7 +435,8 @@ class Membership(NetworkPolicy):
         nearby = self.networks.nearby
         self.lock.connector.forget_all()
         self.transport.on_access_changed()
-        if self.config.host in ALL_INTERFACES:  # else a person has chosen the way
+        # With a fixed host, a person has already chosen the network to use.
+        if self.config.host in ALL_INTERFACES:
             self.transport.peers.tunnels = nearby.tunnels
             if (addresses := nearby.addresses()) != self._addresses:
                 self._addresses = addresses

@@ -51,7 +51,10 @@ OLD_S, OLD_TAKEOVER_DELAY_S = 86_400.0, 60.0
 
 
 class ClusterService:
-    """One node's part in the farm; the `TransportListener` and the `ReplicaListener`."""
+    """Runs this node's part in the cluster, and passes events between its components.
+
+    It is the listener of both the transport and the replica.
+    """
 
     def __init__(
         self,
@@ -93,15 +96,16 @@ class ClusterService:
             self.departure.hand_over, self._snapshot_schedule.replace_tables,
         )  # fmt: skip
         self.data_loss = recovery.DataLossNotice(folder)
-        # Events of the transport and the replica that concern only one part.
+        # These events of the transport and the replica concern only one component each.
         self.on_locked_out = self.applicant.on_locked_out
         self.on_state_hash = self.consistency_check.on_peer_hash
         self.on_own_state_hash = self.consistency_check.on_own_hash
         self.on_snapshot_due = self._snapshot_schedule.request_snapshot
-        self._started_empty = False  # without the data of any farm
+        self._started_empty = False  # True if this node has started without the data of any farm.
         self._manager_role: ManagerRole
         self._receive_ephemeral_state: Callable[[bytes], None]
-        self.on_reconnected: Callable[[], None] = lambda: None  # with a node, or the farm's data
+        # This is called when a peer is reachable again, or the farm's data was replaced.
+        self.on_reconnected: Callable[[], None] = lambda: None
         self.failure: asyncio.Future[FarmError] = asyncio.get_running_loop().create_future()
 
     async def open(self) -> None:
@@ -132,14 +136,18 @@ class ClusterService:
     async def running(
         self, manager_role: ManagerRole, receive_ephemeral_state: Callable[[bytes], None]
     ) -> AsyncIterator[None]:
-        """Take part while the context lasts, then leave in order. Serve the API before."""
+        """Take part in the farm while the context lasts, then hand over this node's roles.
+
+        The API must be served already, as other nodes connect through it.
+        """
         self._manager_role, self._receive_ephemeral_state = manager_role, receive_ephemeral_state
         host = "127.0.0.1" if self._config.host in ALL_INTERFACES else self._config.host
         self.transport.relay.own_address = Address(host, self.membership.port())
         self.status.url = f"http://{host}:{self.membership.port()}"
         book = self.membership.address_book
         for node in book.nodes():
-            for address in reversed(book.addresses(node)):  # the last comes first
+            # The address that is added last is dialled first.
+            for address in reversed(book.addresses(node)):
                 self.transport.add_address(node, *address)
         parts = (
             self.replica, self.transport, self._upkeep, book, self.lock, self.applicant,
@@ -172,13 +180,18 @@ class ClusterService:
         return [power, discovery.run()]
 
     def _announcement(self) -> Announcement:
-        return Announcement(  # without names: everybody on the network can read it
+        # The names stay empty, as everybody on the network can read an announcement.
+        return Announcement(
             node=self._node, life=secrets.token_bytes(LIFE_BYTES), name="", farm="",
             version=__version__, port=self.membership.port(),
         )  # fmt: skip
 
     def _initial_state(self, opened: recovery.RecoveredState) -> InitialState:
-        """Return the state from disk, with the time to look for others if there may be any."""
+        """Return the state from disk with which the consensus core starts.
+
+        It includes how long to look for other nodes first, if there may be any. A node with old
+        data also leaves a takeover to other nodes for longer.
+        """
         is_new = opened.hard_state is None
         voters = {node_id_of(voter) for voter in opened.snapshot.voters}
         is_alone = voters == {self._node} and not self.membership.address_book.nodes()
@@ -292,9 +305,12 @@ class ClusterService:
         return False
 
     async def on_unreadable_tables(self, error: Exception) -> FarmError | None:
-        """Restart the node, which checks the tables. Return the readers' error; None: their own."""
+        """Restart the node because of unreadable tables, so that its start checks them.
+
+        Return the error that the failed readers should raise; with None, they raise their own.
+        """
         if self.replica.too_old is not None and is_invalid_row(error):
-            return None  # this old program may not understand newer rows
+            return None  # This old program may just not understand newer rows.
         log.critical("this node's tables cannot be read", exc_info=error)
         if not await asyncio.to_thread(recovery.mark_untrusted, self._folder, error):
             return errors.InternalError(

@@ -40,24 +40,27 @@ log = logging.getLogger(__name__)
 MIN_INTERVAL_S = 5.0
 APPLY_TIMEOUT_S = 5.0
 BACKUP_INTERVAL_S = 10.0
-BACKUP_BYTES_PER_S = 50_000  # to limit the wear of the disk
+BACKUP_BYTES_PER_S = 50_000  # Large tables are backed up less often, to limit the wear of the disk.
 MAX_FINAL_BACKUP_BYTES = 32 * 1024 * 1024
 
-BYTES_PER_S: Final = 30_000_000  # for all snapshots that this node sends
+BYTES_PER_S: Final = 30_000_000  # This limit is shared by all snapshots that this node sends.
 MAX_CONCURRENT: Final = 2
 CHUNK_BYTES: Final = 256 * 1024
 
 DOWNLOAD_CHUNK_BYTES: Final = 512 * 1024
-STALL_TIMEOUT_S: Final = 60.0  # how long to try without progress
+STALL_TIMEOUT_S: Final = 60.0  # A download fails after this time without progress.
 RETRY_S: Final = 1.0
-READ_TIMEOUT_S: Final = 30.0  # the other node may have to make the snapshot first
+READ_TIMEOUT_S: Final = 30.0  # The other node may have to make the snapshot first.
 CONNECT_S: Final = 3.0
 REPLACEMENT_FOLDER: Final = "replacement"
 
 
 @dataclass(eq=False)
 class SnapshotSchedule:
-    """Plans this node's snapshots, and fetches others' into `folder`. `url_of`: "" if unknown."""
+    """Decides when this node makes snapshots, and downloads other nodes' snapshots to `folder`.
+
+    `url_of` returns the URL of a node, or "" if it is unknown.
+    """
 
     node: NodeId
     folder: Path
@@ -91,7 +94,10 @@ class SnapshotSchedule:
             await self.make_backup()
 
     async def make_backup(self) -> None:
-        """Copy changed tables that only this disk has. Such a copy does not compact the log."""
+        """Back up the tables if they have changed and this node is the only voter.
+
+        Unlike other snapshots, a backup does not let the log be compacted.
+        """
         replica, newest = self.replica, self.store.newest
         status = replica.status
         if status.role is not MemberRole.LEADER or len(status.voters) > 1 or replica.unused:
@@ -110,11 +116,15 @@ class SnapshotSchedule:
         return ServedSnapshot(snapshot.path, snapshot.sha256, snapshot.base.index)
 
     async def replace_tables(self, min_index: int) -> None:
-        """Take the manager's rows, known to be right at `min_index`. Raises `FarmError`."""
+        """Replace this node's rows by the manager's, which were right at `min_index`.
+
+        Raises `FarmError`.
+        """
         leader, generation_id = self.replica.status.leader, self.replica.status.generation_id
         if leader in (None, self.node):
             raise TemporarilyUnavailable("No other machine manages the farm now.")
-        # A download deletes all others in its folder, and the consensus may need one at any time.
+        # A download deletes all other downloads in its folder, and consensus may download a
+        # snapshot at any time. So this download has a folder of its own.
         folder = self.folder / REPLACEMENT_FOLDER
         try:
             await asyncio.to_thread(self.folder.mkdir, PRIVATE_FOLDER_MODE, exist_ok=True)
@@ -156,7 +166,7 @@ class SnapshotSchedule:
 
 
 def _has_room_for_copy(path: Path) -> bool:
-    """Return whether the tables can be replaced by a copy of this file, and then continued."""
+    """Return whether the disk has room for a copy of a snapshot, and for the copy to grow."""
     return shutil.disk_usage(path).free > 2 * path.stat().st_size
 
 
@@ -208,7 +218,10 @@ class SnapshotStore:
             log.warning("could not make a snapshot: %s", error)
 
     async def get_or_make(self, gid: bytes, min_index: int) -> Snapshot:
-        """Return one of generation `gid` at or above an index. Raises `TemporarilyUnavailable`."""
+        """Return a snapshot of generation `gid` at or above `min_index`, making it if need be.
+
+        Raises `TemporarilyUnavailable`.
+        """
         async with self._make_lock:
             if (snapshot := await self._newest_if_fits(gid, min_index)) is None:
                 await self._make()
@@ -228,7 +241,10 @@ class SnapshotStore:
 
 
 class ServedSnapshot(Struct, frozen=True):
-    """A finished snapshot of the farm's database, whose file never changes. `sha256` in hex."""
+    """A finished snapshot of the farm's database, whose file never changes.
+
+    `sha256` is the file's digest in hexadecimal.
+    """
 
     path: Path
     sha256: str
@@ -238,20 +254,25 @@ class ServedSnapshot(Struct, frozen=True):
 class SnapshotStream(Struct, frozen=True):
     snapshot: ServedSnapshot
     size: int
-    chunks: Callable[[int], AsyncIterator[bytes]]  # from an offset on
+    chunks: Callable[[int], AsyncIterator[bytes]]  # This yields the file from a given offset on.
 
 
 @dataclass(eq=False)
 class SnapshotServer:
     """Sends snapshots to other nodes: a few at a time, and not faster than the network can bear."""
 
-    find: Callable[[bytes, int], Awaitable[ServedSnapshot | None]]  # by generation and least index
+    # This function finds a snapshot, given a generation and the lowest acceptable index.
+    find: Callable[[bytes, int], Awaitable[ServedSnapshot | None]]
     _active: int = 0
-    _free_s: float = 0.0  # when the next chunk of any transfer may be sent
+    _free_s: float = 0.0  # When the next chunk of any transfer may be sent.
 
     @asynccontextmanager
     async def serve(self, gid: bytes, min_index: int) -> AsyncIterator[SnapshotStream]:
-        """Open a snapshot. Raises `TemporarilyUnavailable` while busy, `Unknown` without one."""
+        """Open a snapshot of generation `gid` at or above `min_index`, to send it.
+
+        Raises `TemporarilyUnavailable` while too many are being sent, and `Unknown` if there is no
+        such snapshot.
+        """
         if self._active >= MAX_CONCURRENT:
             raise TemporarilyUnavailable(
                 "This machine is already sending the farm's data to other machines.",
@@ -289,9 +310,9 @@ async def download_snapshot(
 ) -> ServedSnapshot:
     """Download a snapshot of generation `gid` at or above `min_index` into a folder.
 
-    `url` returns the address of the node that has it, which changes if that has to call back.
-    `node`: this one, which must be connected with it.
-    Resumes after interruptions, and deletes other downloads in `folder`. Raises `DownloadFailed`.
+    `url` returns the address of the sending node, which changes if that node has to call back.
+    `node` is the id of this node, which must be connected with the sender. The download resumes
+    after interruptions, and deletes other downloads in `folder`. Raises `DownloadFailed`.
     """
     query = {"gid": gid.hex(), "least": str(min_index)}
     download = _Download(url, node, folder, query)
@@ -317,7 +338,7 @@ async def download_snapshot(
             remedy="Check whether the disk with the data folder is full.",
         ) from error
     finally:
-        if download.part is not None:  # it stays for the next try
+        if download.part is not None:  # The partial file stays on disk for the next try.
             await asyncio.to_thread(download.part.file.close)
 
 
@@ -334,12 +355,12 @@ class _Download:
     _index: int = 0
 
     def find_partial_file(self) -> None:
-        """Find the partial file of an earlier try; delete all others."""
+        """Find the partial file of an earlier try, and delete all other downloads."""
         self.folder.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True, exist_ok=True)
         for path in files_in(self.folder, "incoming"):
             if path.suffix == ".part" and self.part is None:
                 self.part = _PartialFile(path)
-            elif path.suffix in (".part", ".db"):  # the latter was downloaded, but never used
+            elif path.suffix in (".part", ".db"):  # A .db file was downloaded, but never used.
                 path.unlink()
 
     async def continue_download(self, session: aiohttp.ClientSession) -> str | None:
@@ -416,7 +437,7 @@ class _Download:
 
 
 class _PartialFile:
-    """An incomplete file, named by the digest of the complete one."""
+    """An incomplete download, whose file is named after the digest of the complete file."""
 
     def __init__(self, path: Path) -> None:
         self.path = path

@@ -27,22 +27,24 @@ from flamenco_p2p.wire.cluster.peer_protocol import Address, Greeting
 
 MAX_LEADER_SILENCE_S = 0.3
 OFFLINE_AFTER_S = 1.5
-SILENT_AFTER_S = 3.0  # heartbeats come every two seconds at least
+SILENT_AFTER_S = 3.0  # A running peer sends a message at least every two seconds.
 POLL_S = 0.1
 OWN_ROLE_POLL_S = 1.0
 FOREIGN_FARMS_SHOWN_S = 600.0
-REDIAL_WITHIN_S = 40.0  # a rejected node calls again by then
-REFUSED_SHOWN_S = 60.0  # it keeps calling
+REDIAL_WITHIN_S = 40.0  # A node that was rejected dials again within this time.
+REFUSED_SHOWN_S = 60.0  # A refused member keeps calling, so it stays shown while it runs.
 STANDBYS = 3
 START_WAIT_S = 5.0
 RECOVERY_WAIT_S = 10.0
 DISK_FULL = "its disk is full, so it cannot keep a copy of the farm's data; free some space"
 TOO_OLD = "its version is too old for the farm's data; update it"
-COPIED_FOLDER_WAIT_S = 15.0  # after the folder was copied, its original node may lead
+# A node with a copied data folder may wait this long for its log to be confirmed, as the original
+# node may be the leader.
+COPIED_FOLDER_WAIT_S = 15.0
 
 
 class ClusterStatus:
-    """The cluster as this node sees it. `url`: of this node's own API."""
+    """The cluster as this node sees it. `url` is the address of this node's own API."""
 
     def __init__(self, membership: Membership, why_locked_out: Callable[[], str]) -> None:
         self._node, self.replica = membership.node, membership.replica
@@ -51,7 +53,8 @@ class ClusterStatus:
         self._changed = asyncio.Event()
         self._started = asyncio.Event()
         self._began_s = clock.steady_s()
-        self._refused: dict[NodeId, tuple[str, float]] = {}  # from which address, and when
+        # The values say from which IP address a member was refused, and when.
+        self._refused: dict[NodeId, tuple[str, float]] = {}
         self.is_manager = False
         self.url = ""
         self.power_plan: Callable[[NodeId], PowerPlan] = lambda _: NO_PLAN
@@ -87,7 +90,8 @@ class ClusterStatus:
         if not await clock.wait_for(self._started, within_s):
             is_new = clock.steady_s() - self._began_s < COPIED_FOLDER_WAIT_S
             if self.replica.tables.is_replaying_log and (is_new or not self.replica.applied_index):
-                raise _still_recovering()  # the data is soon complete, or empty
+                # The data will be complete soon, or is still empty and of no use.
+                raise _still_recovering()
         self._started.set()
 
     async def wait_own_tables(self) -> None:
@@ -131,10 +135,10 @@ class ClusterStatus:
     async def wait_for_manager(
         self, timeout_s: float | None, but: Manager | None = None
     ) -> Manager | None:
-        """Return the manager as soon as there is another one than `but`; None after the time-out.
+        """Wait until there is a manager, and return it; return None after the time-out.
 
-        `but`: a manager that has just failed to answer. If it still is the manager, it is returned
-        once it has sent a sign of life.
+        `but` is a manager that has just failed to answer. If it is still the manager, it is
+        returned only once it has sent a sign of life.
         """
         began_s = clock.steady_s()
         with suppress(TimeoutError):
@@ -158,12 +162,12 @@ class ClusterStatus:
                     elif manager.here:
                         await clock.aligned_wait(self._changed, OWN_ROLE_POLL_S)
                     else:
-                        # Until then a silent manager still counts as the manager.
+                        # A silent manager still counts as the manager for this many seconds.
                         certain_s = OFFLINE_AFTER_S - self.replica.leader_silence_s()
                         await self._wait_for_change(max(certain_s, POLL_S))
 
     async def follow_managers(self, on_new: Callable[[], None]) -> None:
-        """Call a function whenever there is a manager again, or another one."""
+        """Call `on_new` whenever the farm has a manager again, or a different manager."""
         manager = self.manager()
         while True:
             await self.wait_for_change(manager, None)
@@ -183,8 +187,9 @@ class ClusterStatus:
         """Return whether another member runs within reach, without relying on a connection."""
         membership = self._membership
         if clock.steady_s() - membership.transport.admission.member_failed_s < REDIAL_WITHIN_S:
-            return True  # behind a firewall, it can only call
-        # An open farm refuses foreign networks, whatever its version.
+            # A member has just tried to connect. Behind a firewall, it would answer no request.
+            return True
+        # A refusal proves a member only in a locked farm: any open farm refuses foreign networks.
         signs = (HTTPStatus.OK, HTTPStatus.FORBIDDEN if membership.lock.connector.locked else None)
         book = membership.address_book
         asked = (_status_at(at, node) for node in membership.nodes for at in book.addresses(node))
@@ -197,7 +202,10 @@ class ClusterStatus:
         return is_member
 
     def _refused_members(self) -> Iterator[cluster.RefusedMember]:
-        """Public networks are never offered: a node's id proves nothing in an open farm."""
+        """Yield the members that were refused lately, so that a person can allow their network.
+
+        Public networks are never offered, because a node's id proves nothing in an open farm.
+        """
         membership = self._membership
         for node, (address, refused_s) in self._refused.items():
             is_recent = clock.steady_s() - refused_s < REFUSED_SHOWN_S
@@ -206,7 +214,10 @@ class ClusterStatus:
                 yield cluster.RefusedMember(self._name_of(node), address, network)
 
     def is_in_touch(self) -> bool:
-        """Return whether this node has just heard of the latest change, or there is no manager."""
+        """Return whether this node knows of the latest change, as it has just heard the manager.
+
+        This is also true for the manager itself, and while the farm has no manager.
+        """
         role = self.replica.status.role
         if role is MemberRole.NON_MEMBER:
             return False
@@ -216,7 +227,7 @@ class ClusterStatus:
         return is_heard and self.replica.has_own_generation
 
     def is_fresh(self) -> bool:
-        """Return whether this node is in touch, and has applied what its manager has told it."""
+        """Return whether this node has just heard the manager, and applied all known changes."""
         is_following = self.replica.status.role is not MemberRole.LEADER and self.manager()
         return self.is_in_touch() and not (is_following and self.replica.lag)
 
@@ -257,9 +268,12 @@ class ClusterStatus:
         )
 
     def _is_provisional(self, nodes: Sequence[NodeView]) -> bool:
-        """Return whether changes may be missing that other machines have, unless these are gone."""
+        """Return whether absent machines may have changes that this part of the farm lacks.
+
+        Machines that were removed from the farm do not count.
+        """
         status = self.replica.status
-        if status.missing_voters:  # only the manager knows them
+        if status.missing_voters:  # Only the manager knows which voters are missing.
             return bool(self._missing_voters())
         some_are_off = not all(node.online for node in nodes)
         return status.incomplete and (status.role is MemberRole.LEADER or some_are_off)
@@ -297,7 +311,8 @@ class ClusterStatus:
         newest = max((m.match_index for m in members.values()), default=self.replica.applied_index)
         learners = [n for n, m in members.items() if not m.voter and m.silence_s < OFFLINE_AFTER_S]
         standbys = set(sorted(n for n in learners if not membership.never_votes(n))[:STANDBYS])
-        known = membership.nodes.items()  # a newcomer has those of its former farm
+        # A node that has just entered a locked farm still has the members of its former farm.
+        known = membership.nodes.items()
         admitted = (node for node, (_, key) in known if self._membership.lock.connector.admits(key))
         nodes = {self._node, *admitted, *membership.transport.connected()}
         for node in sorted(nodes):
@@ -306,7 +321,8 @@ class ClusterStatus:
             own = node == self._node
             greeting = membership.greeting() if own else membership.greetings.get(node)
             peer = membership.transport.peer(node)
-            has_plan = greeting is None or greeting.feature >= SETS  # a rollback leaves an old one
+            # A node that was rolled back to an older version would show an outdated power plan.
+            has_plan = greeting is None or greeting.feature >= SETS
             yield NodeView(
                 id=node, name=self._name_of(node), url=self.url_of(node),
                 role=self._role_of(node, online=online, standby=node in standbys),
@@ -337,7 +353,10 @@ class ClusterStatus:
         return Contact.SILENT
 
     def _is_locked_out(self) -> bool:
-        """An open farm may have met a locked one that is none of its business."""
+        """Return whether this node's own locked farm refuses it.
+
+        A node of an open farm is never locked out: it may just have met an unrelated locked farm.
+        """
         membership = self._membership
         is_refused = bool(self.why_locked_out()) and membership.lock.connector.locked
         return is_refused and not membership.transport.connected()
@@ -350,7 +369,7 @@ class ClusterStatus:
         return peer is not None and peer.peer_greeting.feature < self._membership.farm_level
 
     def older_members(self) -> dict[str, str]:
-        """Return the versions, by name, of the nodes that may keep the farm at its level."""
+        """Return the names and versions of the nodes that may keep the farm from a newer level."""
         membership = self._membership
         return {
             one.name: one.version
@@ -417,7 +436,8 @@ class ClusterStatus:
         now_s = clock.steady_s()
         for node, foreign_node in self._membership.foreign_nodes.items():
             if node in self._membership.removed:
-                continue  # it has left, and returns only if it accepts this farm itself
+                # This node has left the farm, and returns only if it accepts the farm itself.
+                continue
             farms = foreign_node.greeting.farms
             if now_s - foreign_node.seen_s < FOREIGN_FARMS_SHOWN_S and farms:
                 yield cluster.ForeignFarmView(
@@ -451,7 +471,7 @@ class ClusterStatus:
         yield from self._version_notes([peer.peer_greeting for peer in peers])
 
     def _absences(self, nodes: Sequence[NodeView]) -> Iterator[str]:
-        """Yield the notes that any closed laptop causes."""
+        """Yield the notes about absent machines, which are normal: a closed laptop causes them."""
         status, membership = self.replica.status, self._membership
         if missing := [self._name_of(voter) for voter in self._missing_voters()]:
             yield (
@@ -489,7 +509,7 @@ class ClusterStatus:
 
 
 async def _status_at(address: Address, node: NodeId) -> int:
-    """Return how a node answers a plain request at an address; 0 if it does not."""
+    """Return the HTTP status with which a node answers at an address; 0 if it does not answer."""
     with suppress(FarmError):
         async with client.Connection(url_of(address), addressee=format_id(node)) as asked:
             return (await asked.call("GET", routes.GET_VERSION.path, limit_s=SILENT_AFTER_S)).status

@@ -22,7 +22,7 @@ from flamenco_p2p.system.interface_cache import InterfaceCache
 log = logging.getLogger(__name__)
 
 HEALTH_INTERVAL_S = 2.0
-ROUNDS_PER_REFRESH = 5  # networks, disk and power supply change seldom
+ROUNDS_PER_REFRESH = 5  # Networks, disk and power supply seldom change.
 FULL_MESH_BELOW_NODES = 32
 LATE_LOOP_S = 0.2
 TEMPORARY_NEIGHBOURS = 8
@@ -44,9 +44,11 @@ class Upkeep:
         membership = self._membership
         with InterfaceCache(self._look_at_machine) as machine:
             while True:
-                with suppress(OSError):  # keep the last known values
+                with suppress(OSError):  # After an error, the last known values stay.
                     await membership.networks.look()
-                    if self._transport.connected():  # disk and power supply only matter for votes
+                    # Disk and power supply only matter for choosing voters, which needs other
+                    # nodes.
+                    if self._transport.connected():
                         machine.forget()
                     membership.cards, self._machine = await machine.get()
                 membership.forget_temporary_nodes()
@@ -56,7 +58,7 @@ class Upkeep:
                     await clock.aligned_sleep(HEALTH_INTERVAL_S)
 
     def _look_at_machine(self) -> tuple[tuple[NetworkCard, ...], MachineTraits]:
-        """Blocks; raises `OSError`."""
+        """Read the network cards and the traits of this machine. Blocks; raises `OSError`."""
         membership = self._membership
         cards = power.own_cards(membership.config.host)
         return cards, machine_facts(membership.folder, networks.interfaces())
@@ -81,14 +83,19 @@ class Upkeep:
         replica.step(health)
 
     def choose_connections(self) -> None:
-        """Connect with all nodes; in a large farm, most members need only voters and the leader."""
+        """Tell the transport which nodes to stay connected with.
+
+        A small farm connects all nodes; in a large one, most members need only voters and leader.
+        """
         status, membership = self._replica.status, self._membership
-        known = membership.address_book.nodes()  # has temporary nodes if discovery has found them
+        # The book also has temporary nodes, if discovery has found them.
+        known = membership.address_book.nodes()
         ignored = 0 if membership.config.temporary else sum(map(membership.is_temporary, known))
         needs_all = status.role in (e.MemberRole.LEADER, e.MemberRole.NON_MEMBER)
         if len(known) - ignored < FULL_MESH_BELOW_NODES or status.leader is None or needs_all:
             wanted = None
-        elif membership.config.temporary:  # any member may have to fetch its results
+        # Any member may have to fetch the results of a temporary node.
+        elif membership.config.temporary:
             alike = sorted(filter(membership.is_temporary, self._transport.connected()))
             wanted = frozenset((*membership.nodes, status.leader, *alike[:TEMPORARY_NEIGHBOURS]))
         else:
@@ -125,10 +132,9 @@ class Departure:
     async def leave_farm(self, say_goodbye: Callable[[], Awaitable[None]]) -> None:
         """Leave the farm for good and restart as a new farm; the old data goes to quarantine.
 
-        `say_goodbye` tells the others that this node does not come back.
-        This node joins the old farm again only if a person asks for it (--join). Raises
-        `TemporarilyUnavailable` if only this node has some changes and the others cannot take them
-        over now; then it stays.
+        `say_goodbye` tells the other nodes that this node does not come back. It joins the old farm
+        again only if a person asks for that (--join). Raises `TemporarilyUnavailable` if only this
+        node has some changes, and no other node can take them over now; the node then stays.
         """
         alone = len(self._membership.nodes) <= 1
         try:
@@ -165,6 +171,6 @@ class Departure:
         self._membership.transport.retry_rejected()
 
     async def before_shutdown(self) -> None:
-        """Leave before the machine shuts down; come back if it does not."""
+        """Hand over this node's roles before a shutdown; take part again if that is cancelled."""
         await self.leave(LEAVE_TIMEOUT_S)
         asyncio.get_running_loop().call_later(SHUTDOWN_CANCELLED_AFTER_S, self.cancel_leave)

@@ -45,19 +45,19 @@ CLOCK_PROBLEM_S: Final = 300.0
 _DRIVER_REMEDY: Final = (
     "Update or install the graphics driver, then restart the machine: Blender is then asked again."
 )
-RECENTLY_SEEN_S: Final = 60.0  # a machine seen since then is probably still on
+RECENTLY_SEEN_S: Final = 60.0  # A machine that was seen within this time is probably still on.
 
 
 class BroadcastEcho(Struct, frozen=True, kw_only=True):
     interface: Interface
-    heard: bool  # a message to all machines on this network came back
-    error: str = ""  # why it was not sent
+    heard: bool  # True if our message to all machines on this network came back.
+    error: str = ""  # Why the message could not be sent.
 
 
 class DataDisk(Struct, frozen=True, kw_only=True):
-    path: str  # of the data folder
-    free: int  # bytes
-    network: str | None = None  # its file system, if it is a network drive
+    path: str  # The path of the data folder.
+    free: int  # The free space in bytes.
+    network: str | None = None  # The type of the file system, if it is a network drive.
     noexec: bool = False
 
 
@@ -73,10 +73,10 @@ class OwnNode(Struct, frozen=True, kw_only=True):
     manager_known: bool
     is_manager: bool = False
     unreachable_addresses: tuple[str, ...] = ()
-    notes: tuple[str, ...] = ()  # its warnings about the farm
-    hanging_drives: tuple[str, ...] = ()  # those of them that name one
-    connects_to_all: bool = True  # false for most nodes of a large farm
-    foreign_nodes: tuple[str, ...] = ()  # names of nodes of other farms
+    notes: tuple[str, ...] = ()  # The node's warnings about the farm.
+    hanging_drives: tuple[str, ...] = ()  # The notes that are about a drive that hangs.
+    connects_to_all: bool = True  # This is false for most nodes of a large farm.
+    foreign_nodes: tuple[str, ...] = ()  # The names of nearby nodes of other farms.
     obstacle: NetworkObstacle | None = None
     first_network: FirstNetwork | None = None
 
@@ -87,20 +87,21 @@ class OtherNode(Struct, frozen=True, kw_only=True):
     name: str
     host: str
     port: int
-    online: bool  # our own node is connected to it
-    seen_s: float | None  # how long ago
+    online: bool  # True if our own node is connected with this node.
+    seen_s: float | None  # How many seconds ago our node has last seen it.
     version: str = ""
-    reached: bool = False  # it answers the doctor
+    reached: bool = False  # True if the node has answered the doctor's own request.
     unreachable_reason: str = ""
-    can_call_back: bool | None = None  # it can connect to our node; None: not tested
+    # Whether the node can connect to our node; None if that was not tested.
+    can_call_back: bool | None = None
     call_back_error: str = ""
-    clock_skew_s: float | None = None  # its clock minus ours
-    multicast: bool = False  # its mDNS answers arrive here
-    has_moved: bool = False  # something else answers at its address
-    refuses: bool = False  # its machine answers, but no program at that port
-    relayed: bool = False  # our node reaches it by a call back, or through a third machine
-    loses_large_packets: bool = False  # only short messages get there and back
-    refusal: str = ""  # its words, if it is closed to strangers on this network
+    clock_skew_s: float | None = None  # The node's clock minus our clock.
+    multicast: bool = False  # True if the node's mDNS answers arrive here.
+    has_moved: bool = False  # True if something else answers at the node's address.
+    refuses: bool = False  # True if the machine answers, but no program listens at the port.
+    relayed: bool = False  # True if our node reaches it by a call back, or through a third machine.
+    loses_large_packets: bool = False  # True if only short messages get there and back.
+    refusal: str = ""  # The node's message, if it is closed to strangers on this network.
 
     @property
     def was_seen_recently(self) -> bool:
@@ -114,32 +115,35 @@ class OtherNode(Struct, frozen=True, kw_only=True):
 class FailingWorker(Struct, frozen=True, kw_only=True):
     name: str
     trouble: str
-    wake_command: str  # lets it get tasks again
+    wake_command: str  # The command that lets the worker get tasks again.
 
 
 class DoctorFacts(Struct, frozen=True, kw_only=True):
     all_interfaces: tuple[Interface, ...]
-    farm_interfaces: tuple[Interface, ...]  # those that the farm uses
-    searches: bool = True  # the node is set to look for others on the network
-    default_interface: str = ""  # to the internet
+    farm_interfaces: tuple[Interface, ...]  # The interfaces that the farm uses.
+    searches: bool = True  # True if the node is set to look for other nodes.
+    default_interface: str = ""  # The name of the interface that leads to the internet.
     gateway_answers: bool | None = None
     multicast: tuple[BroadcastEcho, ...] = ()
     broadcast: tuple[BroadcastEcho, ...] = ()
     firewalls: tuple[Firewall, ...] | None = ()
     disk: DataDisk | None = None
     blenders: tuple[BlenderDevices, ...] = ()
-    unusable_blenders: tuple[str, ...] = ()  # why, in sentences
+    unusable_blenders: tuple[str, ...] = ()  # Each sentence says why a Blender cannot be used.
     presence: Presence | None = None
-    may_stay_awake: bool | None = None  # logind lets the node prevent sleep; None: no logind
+    # Whether logind lets the node prevent sleep; None on systems without logind.
+    may_stay_awake: bool | None = None
     has_service_of_root: bool = False
-    macos: int = 0  # its version, else 0
+    macos: int = 0  # The major version of macOS, or 0 on other systems.
     failing_workers: tuple[FailingWorker, ...] = ()
-    open_vpns: tuple[str, ...] = ()  # the names of their adapters; none in a locked farm
+    # The adapter names of the VPNs in which the farm is open; empty in a locked farm.
+    open_vpns: tuple[str, ...] = ()
     closed_vpns: tuple[str, ...] = ()
     own_node: OwnNode | None = None
-    refusal: str = ""  # of the node that the doctor has asked, if it is locked or closed
+    # The message of the node that the doctor has asked, if it is locked or closed.
+    refusal: str = ""
     other_nodes: tuple[OtherNode, ...] = ()
-    other_local_nodes: tuple[str, ...] = ()  # names of further nodes on this machine
+    other_local_nodes: tuple[str, ...] = ()  # The names of further nodes on this machine.
     tcp_port: int = 8080
     udp_port: int = 8079
 
@@ -287,9 +291,10 @@ def _check_service(facts: DoctorFacts) -> Iterator[Finding]:
 
 
 def _check_local_network(facts: DoctorFacts) -> Iterator[Finding]:
-    """Name the permission that a Mac's node may lack, unless it is connected to another one.
+    """Point out macOS' permission “Local Network”, unless the node has a peer.
 
-    Programs in a terminal need none, so the doctor's own tests of the network say nothing about it.
+    Programs in a terminal need no permission, so the doctor's own network tests say nothing about
+    it.
     """
     obstacle = None if facts.own_node is None else facts.own_node.obstacle
     if obstacle is not None and obstacle.code == network.NO_LOCAL_NETWORK:
@@ -364,7 +369,7 @@ def _check_multicast(facts: DoctorFacts) -> Iterator[Finding]:
                 "HOST) work without it.",
             )  # fmt: skip
     if not facts.multicast:
-        return  # nobody was asked
+        return  # Without a multicast test, no node was asked.
     silent = [one for one in _on_local_network(facts) if one.reached]
     if answering := [one for one in facts.other_nodes if one.multicast]:
         yield Finding("mDNS", "ok", f"Other nodes answer by mDNS: {_list_nodes(answering)}.")
@@ -436,7 +441,10 @@ def _check_firewall(facts: DoctorFacts) -> Iterator[Finding]:
 
 
 def _needs_no_dialling(other: OtherNode, facts: DoctorFacts) -> bool:
-    """Return whether our node can call it back instead, which older versions may not ask for."""
+    """Return whether `other` can do without dialling our node, as our node calls it back.
+
+    The versions must be equal, because an older node may not ask for a call back.
+    """
     return other.online and facts.own_node is not None and other.version == facts.own_node.version
 
 
@@ -604,7 +612,7 @@ def _check_versions(facts: DoctorFacts) -> Iterator[Finding]:
 
 def _on_local_network(facts: DoctorFacts) -> Iterator[OtherNode]:
     for other in facts.other_nodes:
-        with suppress(ValueError):  # a host name
+        with suppress(ValueError):  # A host name is no IP address, and is skipped.
             ip = ipaddress.ip_address(other.host)
             if any(ip in each.network for each in facts.farm_interfaces if not each.loopback):
                 yield other

@@ -23,25 +23,30 @@ MAX_MESSAGE_LENGTH: Final = 300
 
 _PLACEHOLDERS: Final = (
     (re.compile(UUID, re.IGNORECASE), "<id>"),
-    # A drive, a share or a path with a slash, up to a character that ends paths in messages.
+    # A path begins with a drive, a share or a slash, and ends at a quote, space or punctuation.
     (re.compile(r"(?:[A-Za-z]:[\\/]|\\\\)[^\s'\"“”<>|*?,;]+"), "<path>"),
     (re.compile(r"(?<![\w/])(?:\{\w+\}|~|\.{1,2})?/[^\s'\"“”<>|*?,;:]+"), "<path>"),
     (re.compile(r"\b0[xX][0-9a-fA-F]+\b"), "<hex>"),
     (re.compile(r"\b(?=[0-9a-fA-F]*[0-9])(?=[0-9a-fA-F]*[a-fA-F])[0-9a-fA-F]{8,}\b"), "<hex>"),
-    (re.compile(r"(?!(?<=[A-Z])\d[A-Z])\d+(?:[.,:]\d+)*"), "#"),  # not in a name like P2P
+    # A digit inside a name such as P2P is not replaced.
+    (re.compile(r"(?!(?<=[A-Z])\d[A-Z])\d+(?:[.,:]\d+)*"), "#"),
     (re.compile(r"(?:# (?:day|hour|minute|second)s?\b(?:,? (?:and )?(?=#))?)+"), "<time>"),
 )
 
-_MAX_TASKS: Final = 100  # of an error, for `describe_failure`
+_MAX_TASKS: Final = 100  # `describe_failure` looks at no more of an error's tasks than this.
 _MAX_RANGES: Final = 8
 _MAX_NAMES: Final = 3
 
-_LITTLE_MEMORY: Final = 2_000_000_000  # bytes; a container may have far less than its machine
-_WORTH_MENTIONING: Final = 10_000_000  # bytes; less was measured before the program had begun
+# A program that was killed while it used fewer bytes did not run out of memory. The limit is low,
+# as a container may have far less memory than its machine.
+_LITTLE_MEMORY: Final = 2_000_000_000
+# Fewer bytes than this were measured before the program had really started.
+_WORTH_MENTIONING: Final = 10_000_000
 
 
-# `Error: …`, `ERROR (bke.modifier): …`, since Blender 5 also `00:05.274  cycles  | ERROR …`, and
-# after a crash `  what():  …` or Windows' `Error   : …`. Tracebacks follow messages about Python.
+# This matches Blender's error lines: `Error: …`, `ERROR (bke.modifier): …`, since Blender 5 also
+# `00:05.274  cycles  | ERROR …`, and after a crash `  what():  …` or Windows' `Error   : …`.
+# Messages about Python are left out, because a traceback follows them.
 _ERROR: Final = re.compile(
     r"^(?:(?:Error|ERROR)(?: \([\w.]+\))? *:|[\d:.]+ +[\w.]+ +\| ERROR|  what\(\): ) "
     r"(?!Python|Not freed memory)(.+)"
@@ -66,7 +71,8 @@ ADDON_ERRORS: Final = {
     errors.ADDON_FAILS: AddonFailure.OTHER,
 }
 
-# What Blender, Python, FFmpeg, the system and Flamenco's worker say; case is ignored.
+# These patterns match messages of Blender, Python, FFmpeg, the system and Flamenco's worker. Case
+# is ignored.
 _MESSAGES: Final = {
     **{code: addon_fails("[^”]*", failure) for code, failure in ADDON_ERRORS.items()},
     errors.OUT_OF_MEMORY: r"out of memory|memoryerror|bad_alloc",
@@ -81,29 +87,33 @@ _MESSAGES: Final = {
     errors.CARD_FAILED: r"\b(?:cuda|optix|oneapi|hip|gpus?|graphics card)\b",
     errors.EXIT_CODE: r"^command exited",
 }
-_RANKED: Final = [code for name, code in vars(errors).items() if name[0].isupper()]  # its rows
+# Error codes rank in the order in which `notices/errors` defines them.
+_RANKED: Final = [code for name, code in vars(errors).items() if name[0].isupper()]
 _OF_MACHINES: Final = frozenset({errors.OUT_OF_MEMORY, errors.DISK_FULL, errors.NO_MODULE})
 _OF_PYTHON: Final = frozenset({errors.SCRIPT, errors.SCRIPT_TO_RUN})
 MEMORY_ERRORS: Final = (errors.OUT_OF_MEMORY, errors.KILLED_FOR_MEMORY, errors.ENDS_PROGRAM)
 _OF_WHOLE_SCENES: Final = (errors.NO_CAMERA, errors.NO_SCENE, errors.NO_FORMAT)
-# A download may succeed later or elsewhere, also one that has only left a module missing.
+# Errors of downloads and missing modules are left out: a download may succeed later, or on another
+# machine.
 _OF_COPIED_ADDONS: Final = (errors.ADDON_WINDOW, errors.ADDON_OFFLINE, errors.ADDON_FAILS)
 
 
 def join_errors(parts: Sequence[Notice], *known: str) -> Notice:
-    """Return one error for all that was noticed. `known`: more codes that apply.
+    """Combine everything that was noticed about a failure into one error with the best code.
 
-    The values `text` and `why` of a part quote other programs.
+    `known` has further codes that apply. More are recognised in the values `text` and `why` of the
+    parts, which quote other programs.
     """
     quoted = [one.values.get(name, "") for one in parts for name in ("text", "why")]
     message = normalize_message(" ".join(map(str, quoted)))
     codes = {code for code, one in _MESSAGES.items() if re.search(one, message, re.IGNORECASE)}
     reported = {*known, *(one.code for one in parts)}
-    # An exception may mention the module `gpu`, and a denoiser OptiX, whatever the card does.
+    # A Python error may mention the module `gpu`, and a denoiser's error OptiX, although the
+    # graphics card works.
     if reported & {*_OF_PYTHON, errors.NO_OPTIX}:
         codes.discard(errors.CARD_FAILED)
     codes |= reported
-    if codes & _OF_MACHINES:  # the script itself may be right
+    if codes & _OF_MACHINES:  # If the machine is at fault, the job's script may be right.
         codes.discard(errors.SCRIPT_TO_RUN)
     code, *others = [one for one in _RANKED if one in codes] or [errors.UNKNOWN]
     *before, last = map(str, parts)
@@ -121,12 +131,15 @@ def normalize_message(message: str) -> str:
 
 
 def cause_in(error: Notice) -> str:
-    """Return a text that an error has in common with equal ones, and with their consequences."""
+    """Return the text by which an error is grouped with equal errors and their consequences."""
     return normalize_message(str(error))
 
 
 def signature(error: Notice) -> tuple[str, bool]:
-    """Return what equal errors have in common."""
+    """Return a key that is the same for equal errors.
+
+    It has the cause, and whether the error happened in an earlier frame that the task needed.
+    """
     return cause_in(error), "earlier" in error.values
 
 
@@ -135,7 +148,8 @@ def group_errors(
 ) -> list[ErrorGroup]:
     """Return groups of equal failures: causes before consequences, the most frequent first."""
     alike: dict[tuple[str, bool], list[Failure]] = {}
-    workers = defaultdict[str, set[WorkerId]](set)  # also those that met it in an earlier frame
+    # For each cause, this has all workers that met it, even if only in an earlier frame.
+    workers = defaultdict[str, set[WorkerId]](set)
     for failure in failures:
         alike.setdefault(signature(failure.error), []).append(failure)
         workers[cause_in(failure.error)].add(failure.worker)
@@ -164,7 +178,10 @@ def group_errors(
 
 
 def group_remarks(said_by: Iterable[tuple[str, Notice]]) -> list[Notice]:
-    """Return the remarks of machines; similar failures of scripts once, and where they happened."""
+    """Merge the remarks that machines have made about a job, so that each appears once.
+
+    Failures of scripts that differ only in numbers are merged, too, and name their machines.
+    """
     groups: dict[str, tuple[Notice, set[str]]] = {}
     for machine, remark in said_by:
         is_of_script = remark.code == remarks.PYTHON_FAILED
@@ -227,9 +244,10 @@ def tasks_to_describe(error: ErrorGroup) -> list[int]:
 
 
 def describe_failure(error: ErrorGroup, names: Sequence[str], frames: Collection[str]) -> str:
-    """Return "Frames 7-9, 12: The scene has no camera."; "" if no task has failed permanently.
+    """Return a sentence such as "Frames 7-9, 12: The scene has no camera."
 
-    `names`: of the error's failed tasks; `frames`: what they render, such as "7-9".
+    `names` are the names of the tasks that have failed permanently with this error; without any,
+    the result is "". `frames` has the frames that each of them renders, such as "7-9".
     """
     if not names:
         return ""
@@ -242,7 +260,7 @@ def describe_failure(error: ErrorGroup, names: Sequence[str], frames: Collection
 
 
 def remedy_for(error: Notice, machines: Sequence[str] = ()) -> str:
-    """Return the likeliest remedy for an error, or "". `machines`: where it occurred."""
+    """Return the likeliest remedy for an error that occurred on these machines, or ""."""
     if machines and error.code == errors.CRASHED:
         error = Notice(errors.CRASHED_ON_SEVERAL if machines[1:] else errors.CRASHED_ON_ONE)
     names = " and ".join(machines) if len(machines) <= 2 else join_names(machines, 3)
@@ -250,7 +268,7 @@ def remedy_for(error: Notice, machines: Sequence[str] = ()) -> str:
 
 
 def needs_new_file(error: Notice) -> bool:
-    """Return whether no machine can ever render the job's file: trying again does not help."""
+    """Return whether an error lies in the job's file, so that trying again cannot help."""
     return error.code in (*_OF_WHOLE_SCENES, *_OF_PYTHON, *_OF_COPIED_ADDONS)
 
 
@@ -263,7 +281,7 @@ def is_out_of_memory(parts: Sequence[Notice]) -> bool:
 
 
 def add_memory_use(parts: Sequence[Notice], used_bytes: int, installed_bytes: int) -> list[Notice]:
-    """Return the parts of an error; if memory ran out, with how much was used and installed."""
+    """Return the parts of an error; if memory ran out, add how much was used and installed."""
     if used_bytes < _WORTH_MENTIONING or not is_out_of_memory(parts):
         return [*parts]
     if used_bytes < min(_LITTLE_MEMORY, installed_bytes // 10):
@@ -301,7 +319,10 @@ def explain_certificate_error(reason: str) -> str:
 
 
 def certificate_problem(reason: str, reader: str) -> tuple[str, str]:
-    """Return the end of a sentence, and a remedy. `reader`: the machine that rejects it."""
+    """Return why a TLS certificate was rejected, as the end of a sentence, and a remedy.
+
+    `reader` names the machine that rejects the certificate.
+    """
     detail = reason.strip().rstrip(".")
     lower = detail.lower()
     if any(words in lower for words in STRICT_CHECK_MESSAGES):

@@ -9,10 +9,10 @@ Node = TypeVar("Node", bound=Hashable)
 
 
 def reachable(first: Iterable[Node], following: Callable[[Node], Iterable[Node]]) -> list[Node]:
-    """Return these nodes and all that follow them, also indirectly, the nearest first."""
+    """Return the nodes in `first` and all that can be reached from them, the nearest first."""
     found = list(dict.fromkeys(first))
     seen = set(found)
-    for node in found:  # it grows meanwhile
+    for node in found:  # The list grows during the loop, which makes this a breadth-first search.
         more = [one for one in dict.fromkeys(following(node)) if one not in seen]
         seen.update(more)
         found += more

@@ -1,4 +1,4 @@
-"""Validates hooks and advances their progress: which events are next, and which may be repeats."""
+"""Validate hooks, and track which events each has been sent, and which may be repeats."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from flamenco_p2p.farm.ids import format_id, parse_id
 from flamenco_p2p.rules.notifications import parse_webhook_url
 
 MAX_OPEN_JOBS: Final = 50
-"""The progress is saved with each event, so it must stay small. Further jobs wait."""
+"""A hook follows only this many jobs at once, as its progress is saved with each event."""
 
 MAX_TIMEOUT_S: Final = 7 * 24 * 3600
 MAX_REQUESTED_PAUSE_S: Final = 3600
@@ -39,7 +39,7 @@ Lineage = tuple[tuple[str, int], ...]
 
 
 def check_name(name: str) -> str:
-    """Return a hook's name, which also names a file. Raises `Refused`."""
+    """Check and return a hook's name, which must also suit as a file name. Raises `Refused`."""
     if not _NAME.fullmatch(name):
         raise Refused(
             f"“{name[:50]}” cannot be the name of a hook.",
@@ -49,7 +49,7 @@ def check_name(name: str) -> str:
 
 
 def check_hook(hook: Hook) -> Hook:
-    """Return a hook as it is stored. Raises `Refused`."""
+    """Check a hook, and return it in the form in which it is stored. Raises `Refused`."""
     if bool(hook.address) == bool(hook.command_id):
         raise Refused("A hook needs either an address or a command.")
     if not hook.events:
@@ -76,7 +76,7 @@ def check_hook(hook: Hook) -> Hook:
 
 
 def without_secrets(text: str, hook: Hook) -> str:
-    """Return a receiver's answer without what it repeats of the hook's address and headers."""
+    """Return a receiver's answer with any secrets from the hook's address and headers masked."""
     parts = urlsplit(hook.address)
     words = _SECRET.findall(" ".join((parts.path, parts.query, *hook.headers.values())))
     secrets = {*words, parts.path.strip("/") and parts.path, parts.query, parts.password or ""}
@@ -86,7 +86,7 @@ def without_secrets(text: str, hook: Hook) -> str:
 
 
 def parse_hooks(texts: Mapping[str, str]) -> dict[str, Hook]:
-    """Return the stored hooks by name, without those that only a newer version knows."""
+    """Return the stored hooks by name; hooks that this version cannot read are left out."""
     hooks = {}
     for name, text in sorted(texts.items()):
         with suppress(msgspec.DecodeError, Refused):
@@ -95,7 +95,7 @@ def parse_hooks(texts: Mapping[str, str]) -> dict[str, Hook]:
 
 
 def event_id(event: StoredEvent) -> str:
-    """Return the UUID of an event: the same with each delivery, on any node."""
+    """Return the UUID of an event, which is the same in each delivery and on any node."""
     return format_id(hashlib.sha256(f"{event.job}{event.position.id}".encode()).digest()[:16])
 
 
@@ -105,9 +105,10 @@ def after_index(index: int) -> Position:
 
 
 def in_lineage(progress: HookProgress, lineage: Lineage, now_ms: int) -> HookProgress:
-    """Return the progress for the log of the farm's present generation.
+    """Adapt a hook's progress to the log of the farm's present generation, `lineage`.
 
-    Indexes of another branch mean nothing here, so it goes back to where the branches parted.
+    After a split or a merge, log indexes of another branch mean nothing here. So the progress goes
+    back to where the branches parted.
     """
     kept = lineage[-_KEPT_GENERATIONS:]
     if progress.lineage == kept:
@@ -117,7 +118,8 @@ def in_lineage(progress: HookProgress, lineage: Lineage, now_ms: int) -> HookPro
     if shared is not None and progress.scanned <= shared:
         return progress
     since_ms = progress.since_ms
-    if shared is None and not progress.jobs:  # two farms have merged
+    # Without a common history, two different farms have merged.
+    if shared is None and not progress.jobs:
         since_ms = max(since_ms, progress.newest_ms)
     limit = after_index(shared or 0)
     return structs.replace(
@@ -143,9 +145,10 @@ def _shared_index(one: Lineage, other: Lineage) -> int | None:
 def with_found(
     progress: HookProgress, found: Mapping[str, Sequence[StoredEvent]], applied: int
 ) -> HookProgress:
-    """Return the progress after a scan up to the log index `applied`.
+    """Return a hook's progress after the log was scanned for events up to the index `applied`.
 
-    `found`: the next events of each job that has any, also of those that are not open yet.
+    `found` has the undelivered events of each job, also of jobs that the progress does not follow
+    yet.
     """
     jobs = {job: one for job, one in progress.jobs.items() if job in found}
     new = sorted((found[job][0].position.log_index, job) for job in found.keys() - jobs.keys())
@@ -162,7 +165,10 @@ def with_found(
 
 
 def after_merge(progress: HookProgress, index: int, at_ms: int) -> HookProgress:
-    """Return the progress once the log entry `index` has brought events of another branch."""
+    """Return a hook's progress after the log entry `index` has merged another branch.
+
+    That branch may have delivered the events up to `at_ms`, so they count as possible repeats.
+    """
     if index <= progress.scanned:
         return progress
     return structs.replace(progress, doubt_ms=max(progress.doubt_ms, at_ms))
@@ -176,7 +182,7 @@ def is_repetition(progress: HookProgress, event: StoredEvent) -> bool:
 
 
 def with_tried(progress: HookProgress, event: StoredEvent) -> HookProgress:
-    """Return the progress that must be saved before an event is sent."""
+    """Return the progress with an event marked as tried; it must be saved before the sending."""
     job = JobProgress(progress.jobs[event.job].delivered, event.position)
     return structs.replace(progress, jobs=progress.jobs | {event.job: job})
 
@@ -188,11 +194,11 @@ def with_delivered(progress: HookProgress, event: StoredEvent) -> HookProgress:
 
 
 def with_skipped(progress: HookProgress) -> HookProgress:
-    """Return the progress without the events that were tried and not accepted."""
+    """Return the progress with all events skipped that were sent but not accepted."""
     jobs = {job: JobProgress(one.tried or one.delivered) for job, one in progress.jobs.items()}
     return structs.replace(progress, jobs=jobs, trouble="", serial=progress.serial + 1)
 
 
 def pause_s(failures: int) -> float:
-    """Return the pause before the next try: short at first, as a job's later events wait."""
+    """Return the pause before a hook is tried again; short at first, as later events wait."""
     return min(MAX_PAUSE_S, _FIRST_PAUSE_S * 1.5 ** min(failures - 1, 100))

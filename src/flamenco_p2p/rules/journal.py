@@ -22,8 +22,8 @@ from flamenco_p2p.rules.released_sentences import read_setting
 from flamenco_p2p.rules.settings.farm_settings import SETTINGS, UPDATE_TO
 from flamenco_p2p.rules.settings.validation import shorten
 
-QUOTES: Final = '"'  # around texts in JSON
-MAX_ENTRIES: Final = 20_000  # the oldest are removed
+QUOTES: Final = '"'  # Stored settings are JSON, so texts have these quotes around them.
+MAX_ENTRIES: Final = 20_000  # Beyond this number, the oldest entries are removed.
 
 
 class Topic(StrEnum):
@@ -79,7 +79,7 @@ ACTIONS: Final[Mapping[str, tuple[Topic, str]]] = {
 }
 JOB_END_ACTIONS: Final = {JobStatus.COMPLETED: "completed", JobStatus.FAILED: "failed"}
 NOTIFIED_ACTIONS: Final = frozenset({*JOB_END_ACTIONS.values(), "to-look-at", "deadline"})
-"""Actions that people get notifications about."""
+"""People get notifications about these actions."""
 
 _SIMPLE_ACTIONS: Final[Mapping[type, str]] = {
     jd.CompleteJob: "submitted", jd.SetJobTag: "job-tag", jd.FailJob: "given-up",
@@ -91,7 +91,10 @@ _SIMPLE_ACTIONS: Final[Mapping[type, str]] = {
 
 
 class JournalAction(NamedTuple):
-    """The entry of a decision. `name`: the subject's name, if the farm's tables do not have it."""
+    """What the journal records about a decision.
+
+    `name` is the name of the subject, and is only set if the farm's tables do not have it.
+    """
 
     deed: str
     about: bytes = b""
@@ -100,9 +103,13 @@ class JournalAction(NamedTuple):
 
 
 def journal_action(decision: d.AnyDecision, level: int, *, by_person: bool) -> JournalAction | None:
-    """The entry is stored: all versions that work at this `level` must return the same texts."""
+    """Return what the journal records about a decision, or None if it records nothing.
+
+    Each member stores the entry, so all versions that work at this `level` must return the same
+    texts.
+    """
     if isinstance(decision, jd.RequestDeletion):
-        # Also by the farm, some days after its deletion.
+        # This is also recorded if the farm does it, some days after a person has deleted the job.
         return JournalAction("deleted", decision.job)
     if isinstance(decision, jd.SetDesiredState) and decision.cause is Cause.TEST_FRAMES:
         return JournalAction("to-look-at", decision.job)
@@ -171,7 +178,7 @@ def _tasks(count: int) -> str:
 
 
 def _describe_setting(key: str, text: str | None, level: int) -> str:
-    """Return a change of a setting in words, without secrets and values of unknown settings."""
+    """Return a change of a setting in words; secret and unknown settings show no value."""
     if text is None:
         return f"{key} back to what it is without being set"
     known = SETTINGS.get(key)
@@ -202,5 +209,8 @@ def describe_requester(asker: Requester) -> str:
 
 
 def job_end_id(job: bytes, since: int, action: str) -> bytes:
-    """Return the id of the entry about the end of a job's round; the same in every branch."""
+    """Return the id of the journal entry about a job's end, for the job's present round.
+
+    All parts of a split farm get the same id, so a merge leaves one entry.
+    """
     return job + since.to_bytes(8, "big") + action.encode()

@@ -1,8 +1,9 @@
 """Rules of a locked farm: its stored rows, roles, invitation codes and newcomers.
 
-Each row belongs to one lock, and none is ever reset: unlocking, removing and revoking add rows. So
-they win in every merge, and nothing from an earlier lock or from another farm opens this one.
-Only the admission of a temporary machine is deleted, and again if a merge brings it back.
+Each row belongs to one lock, and no row is ever reset: unlocking, removing and revoking add rows.
+So these win in every merge, and nothing from an earlier lock or from another farm opens the present
+lock. Only the admission of a temporary machine is deleted, and deleted again if a merge brings it
+back.
 """
 
 from __future__ import annotations
@@ -37,23 +38,31 @@ _NEEDS: Final = {
 CODE_BYTES: Final = 5
 CODE_VALID_S: Final = 600
 
-_ALPHABET: Final = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"  # Crockford's: nothing that looks alike
+# Crockford's base-32 alphabet has no characters that look alike.
+_ALPHABET: Final = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 _LOOK_ALIKES: Final = str.maketrans("OIL", "011", " -")
 _CODE_LENGTH: Final = 8
 
 
 class KnownLock(Struct, frozen=True, kw_only=True):
-    """What a node must know of a locked farm while its own tables do not say it."""
+    """What a node must know of its locked farm even while its tables are missing or behind."""
 
     locks: frozenset[str]
-    keys: frozenset[bytes]  # only permanent ones: tables may drop others before this node sees them
-    farms: frozenset[bytes]  # the farm's ids
-    outside: bool = False  # this machine is
-    invited: bool = False  # it has applied, so tables without its admission are of another history
+    # Only the keys of permanent machines are kept, as the tables may drop a temporary machine's key
+    # before this node sees it there.
+    keys: frozenset[bytes]
+    farms: frozenset[bytes]
+    outside: bool = False  # True if this machine is outside the farm's network.
+    # True if this node has applied to join, so tables without its admission are from another
+    # history.
+    invited: bool = False
 
 
 def parse_access(stored: Mapping[str, str | None]) -> Access:
-    """Return what the farm's stored settings say; rows of newer versions are ignored."""
+    """Return the farm's locks, machines and links from its stored settings.
+
+    Rows that only newer versions understand are ignored.
+    """
     rows = [
         (*[*key.removeprefix(records.ACCESS_PREFIX).split(".", 2), "", ""][:3], text)
         for key, text in sorted(stored.items())
@@ -168,7 +177,7 @@ def find_link(access: Access, link_key: str) -> str | None:
 
 
 def known_lock(access: Access, key: bytes, farms: Iterable[bytes]) -> KnownLock | None:
-    """Return what the node with this key keeps of its tables; None if the farm is open."""
+    """Return what the node with this key saves about its lock; None if the farm is open."""
     if not access.locks:
         return None
     own = access.machines.get(key, AdmittedMachine(node="", name=""))
@@ -179,7 +188,11 @@ def known_lock(access: Access, key: bytes, farms: Iterable[bytes]) -> KnownLock 
 
 
 def valid_access(stored: Access, known: KnownLock | None, key: bytes) -> Access:
-    """Return what counts of a node's tables: after an invitation, nothing until they have it."""
+    """Return the lock that counts for a node: normally `stored`, as its tables have it.
+
+    After a farm has admitted the node, its old tables count as empty until the farm's tables, with
+    that admission, have arrived.
+    """
     own = (one.lock for ones in stored.admissions.values() for one in ones if one.key == key)
     if known and known.invited and key in known.keys and known.locks.isdisjoint(own):
         return Access()
@@ -187,27 +200,31 @@ def valid_access(stored: Access, known: KnownLock | None, key: bytes) -> Access:
 
 
 def is_ahead_of(known: KnownLock, access: Access) -> bool:
-    """Return whether a node knows more than its tables: it is joining, or has lost them."""
+    """Return whether a node's saved lock is ahead of its tables: it is joining, or lost them."""
     in_tables = access.machines.keys() | access.removed
     return bool(known.locks - access.ended) and not known.keys <= in_tables
 
 
 def admitted_keys(access: Access, known: KnownLock | None) -> frozenset[bytes] | None:
-    """Return the keys with which a node talks; None if the farm is open."""
+    """Return the keys of the machines with which a node talks; None if the farm is open."""
     if known is not None and is_ahead_of(known, access):
         return (known.keys | frozenset(access.machines)) - access.removed
     return frozenset(access.machines) if access.locks else None
 
 
 def may_introduce(access: Access, manager: bytes) -> bool:
-    """Return whether to tell others a manager's key; some may have missed an unlock."""
+    """Return whether this node may tell its peers the key of the manager.
+
+    After an unlock it still does, as some peers may have missed the unlock.
+    """
     return manager in access.machines if access.locks else bool(access.ended)
 
 
 def introduced_keys(access: Access, managers: Mapping[bytes, bytes]) -> frozenset[bytes]:
-    """Return the unknown keys of the managers that admitted machines follow. `managers`: by those.
+    """Return the keys of managers that admitted machines follow, but this node does not know.
 
-    A node hears of admissions only from the manager, so it must talk with one that is new to it.
+    `managers` maps the key of each connected machine to the key of its manager. A node hears of
+    admissions only from the manager, so it must talk even with a manager that is new to it.
     """
     known = {b"", *(one.key for ones in access.admissions.values() for one in ones)}
     return frozenset(managers[key] for key in managers.keys() & access.machines.keys()) - known
@@ -245,7 +262,7 @@ def is_still_valid(caller: Caller, access: Access, admitted: frozenset[bytes]) -
 
 
 class CodeProofs(NamedTuple):
-    """What each side sends to show that it knows the code."""
+    """What each side sends to show that it knows the join code, without revealing the code."""
 
     newcomer: bytes
     farm: bytes
@@ -257,7 +274,10 @@ def format_code(random: bytes) -> str:
 
 
 def parse_secret(text: str) -> tuple[str, str]:
-    """Return the shared secret of a typed code or link, and the link's key. Raises `Refused`."""
+    """Parse a typed join code or access link. Raises `Refused`.
+
+    Return the secret that both sides share, and the link's key, which is "" for a code.
+    """
     if key := records.link_in(text.strip()).removeprefix(records.LINK_PREFIX):
         return digest_of(key), key
     plain = text.strip().upper().translate(_LOOK_ALIKES)
@@ -276,10 +296,11 @@ def fingerprint(key: bytes) -> str:
 
 
 def code_proofs(code: str, *, newcomer: bytes, member: bytes, nonce: bytes) -> CodeProofs:
-    """Return both proofs for the two keys of a connection and the newcomer's random bytes.
+    """Return the proofs by which a newcomer and a member show that they know a join code.
 
-    A machine in the middle sees other keys, and would have to try 2^40 codes in ten minutes. So
-    this is slow on purpose: a tenth of a second.
+    The proofs are bound to the keys of both and to the newcomer's random `nonce`. A machine in the
+    middle sees other keys, and would have to try 2^40 codes in ten minutes. So this function is
+    slow on purpose: it takes a tenth of a second.
     """
     salt = b"flamenco-p2p code 1\0" + newcomer + member + nonce
     secret = hashlib.scrypt(code.encode(), salt=salt, n=1 << 15, r=8, p=1, maxmem=1 << 26)
@@ -293,7 +314,7 @@ def _in_groups(data: bytes, length: int) -> str:
 
 
 def record_of(access: Access, node: NodeId) -> tuple[str, ...]:
-    """Return the admissions of a node and the unlocks that a history has."""
+    """Return a node's record: its admissions and all unlocks that these tables have."""
     own = map(_admission, access.admissions.get(node, ()))
     return (*own, *starmap(_unlock, sorted(access.unlocks)))
 
@@ -307,12 +328,12 @@ def _unlock(lock: str, key: str) -> str:
 
 
 def is_newcomer(access: Access, node: NodeId, record: Collection[str]) -> bool:
-    """Return whether a node whose own history has this `record_of` it is new to the farm.
+    """Return whether a node is new to the locked farm, judging by the `record` that it sends.
 
-    A newcomer's history was written outside the farm. It lacks what has let the machine in (its
-    admission or, after its removal, the unlock), or a removed machine has unlocked it. The farm
-    never merges into such a history, and takes from it only the jobs that it does not have. A
-    machine that was off when the farm was locked lacks its admission, too, but did not apply.
+    A newcomer's history was written outside the farm. Either it lacks what has let the machine in
+    (its admission or, after its removal, the unlock), or a removed machine has unlocked it. The
+    farm never merges into such a history, and takes only new jobs from it. A machine that was off
+    when the farm was locked lacks its admission, too, but is no newcomer, as it did not apply.
     """
     if unknown := {*record}.difference(record_of(access, node)):
         removed = (one for one in chain(*access.admissions.values()) if one.removed)
@@ -329,7 +350,7 @@ def is_newcomer(access: Access, node: NodeId, record: Collection[str]) -> bool:
 
 
 def ended_by_others(access: Access, key: bytes) -> frozenset[str]:
-    """Return the locks that no removed machine has ended, nor the one with this key."""
+    """Return the ended locks, except those that a removed machine or this key's owner ended."""
     removed = (one for one in chain(*access.admissions.values()) if one.removed or one.key == key)
     return access.ended - {
         one.lock for one in removed if (one.lock, one.key.hex()) in access.unlocks
@@ -337,17 +358,18 @@ def ended_by_others(access: Access, key: bytes) -> frozenset[str]:
 
 
 def presumed_record(access: Access, node: NodeId, *, is_member: bool) -> tuple[str, ...]:
-    """Return the record of a node of version 0.2.0, which sends none."""
+    """Return the record to assume for a node of version 0.2.0, which sends no record."""
     if is_member:
         return record_of(access, node)
     return tuple(_admission(one) for one in access.admissions.get(node, ()) if one.removed)
 
 
 class NewcomerRows:
-    """Selects from one payload of a newcomer; tables come in the order of `store/schema`.
+    """Selects the rows that a locked farm takes over from one payload of a newcomer.
 
-    `exists`: whether the farm has a job, a worker or a tag, by table and id. `arriving`: the jobs
-    that earlier payloads have begun, which do not exist yet.
+    Tables must come in the order of `store/schema`. `exists` tells by table and id whether the farm
+    has a job, a worker or a tag. `arriving` has the jobs that earlier payloads have begun, and that
+    do not exist yet.
     """
 
     def __init__(
@@ -358,11 +380,12 @@ class NewcomerRows:
         self.jobs = set(arriving)
 
     def select(self, table: str, rows: list[Row]) -> list[Row]:
-        """Return the rows that are merged: its own jobs, and tags and workers, which jobs name."""
+        """Return the rows to merge: the newcomer's own jobs, and the tags and workers they name."""
         if key := {"jobs": "job_id", "workers": "worker_id", "worker_tags": "tag_id"}.get(table):
             rows = [row for row in rows if not self._exists(table, row[key])]
         if table == "jobs":
-            # A deleted one may be the farm's, which only another of its branches has so far.
+            # A deleted job is left out: it may be a job of the farm that only another part of the
+            # farm has so far, and would be deleted there.
             self.jobs -= {row["job_id"] for row in rows}
             self.jobs |= {row["job_id"] for row in rows if not _is_deleted(row)}
         if table == "journal":
@@ -374,7 +397,7 @@ class NewcomerRows:
         return [row for row in rows if table != "removed_jobs" and row.get("job_id") in self.jobs]
 
     def _worker(self, worker: Row) -> Row:
-        """Return the worker of another machine as deleted: its password must not let it in."""
+        """Mark the worker of any other machine as deleted, so its password does not let it in."""
         if worker["node_id"] != self._node and worker["deleted_ms"] is None:
             return worker | {"deleted_ms": worker["updated_ms"]}
         return worker

@@ -1,4 +1,4 @@
-"""Word what keeps other machines away from this one or lets them in, and choose its button."""
+"""Word what keeps other machines from this machine, and choose the button that helps."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ _BUTTONS: Final[dict[ObstacleAction, str]] = {
 
 
 def for_foreign_networks(foreign: Sequence[NearbyNetwork]) -> NetworkObstacle | None:
-    """Offer one adapter at a time: a click for the cable must not trust a guest Wi-Fi, too."""
+    """Return the offer to trust the networks of one adapter; None if no network is foreign.
+
+    Only one adapter is offered at a time: a click for the cable must not trust a guest Wi-Fi, too.
+    """
     offered = [one for one in foreign if one.interface == foreign[0].interface]
     if not offered:
         return None
@@ -28,7 +31,10 @@ def for_foreign_networks(foreign: Sequence[NearbyNetwork]) -> NetworkObstacle | 
 
 
 def for_first_networks(first: Sequence[NearbyNetwork]) -> FirstNetwork | None:
-    """Name all of them, so that one click closes a laptop that was installed in a café."""
+    """Return the offer to stop trusting the networks that a node has trusted by itself.
+
+    It names all of them, so that one click closes a laptop that was installed in a café.
+    """
     if not first:
         return None
     said = words(_about(network.FIRST_NETWORK, first))

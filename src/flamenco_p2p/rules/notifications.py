@@ -23,8 +23,9 @@ WELCOME_MESSAGE: Final = "From now on this farm reports its finished and failed 
 
 _HOURS: Final = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)\s*[-–]\s*([01]?\d|2[0-3]):([0-5]\d)")  # noqa: RUF001 -- people type both
 
-ZERO_WIDTH_SPACE: Final = "\u200b"  # invisible; breaks up links, mentions and markup
-_LINK: Final = re.compile(r"(?i):(?=//)|(?<=\bwww)\.|:(?=[\w+-]+:)")  # also `:smile:`
+ZERO_WIDTH_SPACE: Final = "\u200b"  # This invisible character breaks up links, mentions and markup.
+# This also matches emoji codes such as `:smile:`.
+_LINK: Final = re.compile(r"(?i):(?=//)|(?<=\bwww)\.|:(?=[\w+-]+:)")
 _DOMAIN: Final = re.compile(r"(?i)(?<=[\w-])\.(?=(?:com|net|org|info|io|app|dev|xyz|[a-z]{2})\b)")
 _MARKDOWN: Final = re.compile(r"([\\`*_~|<>\[\]#])")
 _ENTITIES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
@@ -37,7 +38,8 @@ _ADDRESS: Final = re.compile(
 )
 _HOST: Final = re.compile(r"[a-z\d:._-]+", re.A | re.I)
 
-# MQTT: scheme -> (over WebSocket, encrypted, default port)
+# For each scheme of an MQTT address: whether it uses a WebSocket, whether it is encrypted, and its
+# default port.
 _SCHEMES: Final = {
     "tcp": (False, False, 1883),
     "mqtt": (False, False, 1883),
@@ -58,7 +60,7 @@ def parse_quiet_hours(text: str) -> tuple[int, int]:
 
 
 def is_quiet_time(hours: str, minute: int) -> bool:
-    """Return whether quiet hours include this minute of the day; "" includes none."""
+    """Return whether quiet hours include this minute of the day; "" means no quiet hours."""
     if not hours:
         return False
     start, end = parse_quiet_hours(hours)
@@ -67,15 +69,18 @@ def is_quiet_time(hours: str, minute: int) -> bool:
 
 class JobNews(Struct, frozen=True, kw_only=True):
     entry: JournalEntry
-    submitter: str = ""  # a person's name
-    took_ms: int = 0  # since the job was submitted
-    reason: str = ""  # why it failed
-    picture: bytes = b""  # its newest frame as JPEG
-    set_id: str = ""  # if the news is about the job's whole set
+    submitter: str = ""  # The name of the person who submitted the job.
+    took_ms: int = 0  # The time since the job was submitted.
+    reason: str = ""  # Why the job has failed.
+    picture: bytes = b""  # The job's newest frame, as a JPEG.
+    set_id: str = ""  # This is set if the news is about the job's whole set.
 
 
 def notification_text(news: Sequence[JobNews], url: str, escape: Callable[[str], str] = str) -> str:
-    """Return the message. `url`: the farm's page; `escape`: turns names into plain text."""
+    """Return the text of a message about these jobs, with links to the farm's page at `url`.
+
+    `escape` turns names into plain text for the receiving service.
+    """
     lines = [_sentences(one, url, escape) for one in news[:MAX_JOBS_PER_MESSAGE]]
     if (more := len(news) - MAX_JOBS_PER_MESSAGE) > 0:
         lines.append(f"And {more} more.")
@@ -85,7 +90,7 @@ def notification_text(news: Sequence[JobNews], url: str, escape: Callable[[str],
 def _sentences(news: JobNews, url: str, escape: Callable[[str], str]) -> str:
     if news.entry.deed == "provider":
         return f"The farm {escape(news.entry.what)} {url}/machines"
-    if news.entry.deed == "deadline":  # it ends with whole sentences
+    if news.entry.deed == "deadline":  # This entry already ends with a full stop.
         return f"The farm {escape(news.entry.what)} {url}/jobs/{format_id(news.entry.about)}"
     ago = f" {describe_duration(news.took_ms)} earlier" if news.took_ms >= _MIN_DURATION_MS else ""
     who = f" by {escape(news.submitter)}" if news.submitter else ""
@@ -97,19 +102,23 @@ def _sentences(news: JobNews, url: str, escape: Callable[[str], str]) -> str:
 
 class ChatService(NamedTuple):
     name: str
-    escape: Callable[[str], str]  # turns names into plain text
-    encode_message: Callable[[str], bytes]  # returns the request's body
+    escape: Callable[[str], str]  # This turns names into plain text.
+    encode_message: Callable[[str], bytes]  # This returns the body of the request.
     max_length: int = 4000
-    count: Callable[[str], int] = len  # measures a text as the service does
+    count: Callable[[str], int] = len  # This measures a text as the service does.
     content_type: str = "application/json"
     picture: Literal["form", "body"] | None = None
-    """Where a picture goes: into a form beside the message, or the body with that in a header."""
+    """How a picture is sent to the service, or None if it takes no pictures.
+
+    With "form", the picture and the message are parts of a form. With "body", the picture is the
+    request's body, and the message is in a header.
+    """
 
 
 def parse_webhook_url(text: str) -> str:
     text = text.strip()
     if "://" not in text and re.match(r"[\w-]+(\.[\w-]+)+(:\d+)?/.", text):
-        text = f"https://{text}"  # browsers hide the scheme
+        text = f"https://{text}"  # Browsers hide the scheme, so people paste addresses without it.
     parts = urlsplit(text)
     if parts.scheme not in ("http", "https") or not parts.hostname or not text.isascii():
         raise ValueError("it must look like https://chat.studio/hooks/…")
@@ -131,7 +140,7 @@ def service_for_url(address: str) -> ChatService:
 
 
 def shorten_message(text: str, service: ChatService) -> str:
-    """Return a text that the service accepts: whole lines, as many as fit, and "…" for others."""
+    """Shorten a text to the service's limit: keep the whole lines that fit, and add "…"."""
     if service.count(text) <= service.max_length:
         return text
     lines, room = [], service.max_length - service.count("…")
@@ -190,7 +199,7 @@ def _hookshot_body(text: str) -> bytes:
 
 
 def _teams_body(text: str) -> bytes:
-    """Return a card of text runs, which have no markup."""
+    """Return a message for Microsoft Teams, as a card of text runs, which have no markup."""
     card = {
         "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
         "type": "AdaptiveCard",
@@ -230,13 +239,16 @@ _SERVICES: Final = (
     (None, r"/hooks/[a-z0-9]{26}$", ChatService("Mattermost", _escape_mattermost, _text_body)),
     (None, rf"/{UUID}/?$", ChatService("Matrix", _defuse_links_and_mentions, _hookshot_body)),
 )  # fmt: skip
-"""Recognized by host or by path. Discord's URLs with `/slack` at the end accept Slack's format."""
+"""A chat service is recognised by the host or the path of its webhook.
+
+Discord's URLs that end in `/slack` accept Slack's format, so they do not match Discord.
+"""
 
 
 class MailServer(Struct, frozen=True):
     host: str
     port: int
-    encrypted: bool  # from the first byte on
+    encrypted: bool  # True for TLS from the first byte on, unlike STARTTLS.
     user: str = ""
     password: str = ""
 
@@ -250,7 +262,7 @@ def parse_mail_server(text: str) -> MailServer:
     try:
         parts = urlsplit(text)
         host, port = parts.hostname or "", parts.port
-    except ValueError:  # its message may contain the password
+    except ValueError:  # The error is dropped, as its message may contain the password.
         host, port = "", None
         parts = urlsplit("")
     rest = parts.path.strip("/") + parts.query + parts.fragment
@@ -280,7 +292,7 @@ def parse_mail_addresses(text: str) -> tuple[str, ...]:
 
 
 def sender_address(address: str, server: MailServer) -> str:
-    """Return the sender's address: the one that is set, or one that the server probably accepts."""
+    """Return the sender's address: `address` if set, else one that the server probably accepts."""
     if address or _ADDRESS.fullmatch(server.user):
         return address or server.user
     return f"farm@{'localhost' if ':' in server.host else server.host}"
@@ -289,24 +301,25 @@ def sender_address(address: str, server: MailServer) -> str:
 def explain_login_error(reply: str) -> str:
     """Return why a mail server accepts no login, as the end of a sentence about it."""
     text = reply.lower()
-    if "5.7.139" in text or "authentication is disabled" in text:  # Microsoft 365
+    if "5.7.139" in text or "authentication is disabled" in text:  # Microsoft 365 answers so.
         return (
             "accepts no passwords from programs, whichever is set. An administrator can allow "
             "“Authenticated SMTP” for the mailbox, or use another mail server."
         )
-    if "application-specific password" in text or "5.7.9" in text:  # Google
+    if "application-specific password" in text or "5.7.9" in text:  # Google answers so.
         return "wants an app password. Create one in the account's security settings."
     return "refuses the user and password in mail.server."
 
 
 def refusal_remedy(code: int, reply: str) -> str:
-    """Return which setting helps against a server's refusal; "" if none is known to."""
+    """Return which setting helps after a mail server's refusal; "" if none is known to help."""
     text = reply.lower()
     if code < 500:
         return ""
     if code == 530 or "authentication required" in text or "relay" in text:
         return "It wants a login: set mail.server to smtps://user:password@HOST."
-    if "sender" in text or (code == 553 and "5.1." not in text):  # 5.1.x: about an address itself
+    # The codes 5.1.x are about an address itself, not about who may send.
+    if "sender" in text or (code == 553 and "5.1." not in text):
         return "Set mail.from to an address that may send mail there."
     return ""
 
@@ -314,8 +327,8 @@ def refusal_remedy(code: int, reply: str) -> str:
 def job_owner_address(job: JobSpec, machines: Collection[str]) -> str:
     """Return the mail address of a job's owner, or "".
 
-    `machines`: names of the farm's machines. Programs submit as `user@machine`, which is no mail
-    address.
+    Programs submit as `user@machine`, which is no mail address. It is recognised by `machines`, the
+    names of the farm's machines.
     """
     user_metadata = [text for key, text in job.metadata.items() if key.startswith("user.")]
     for candidate in (*user_metadata, job.owner):
@@ -330,7 +343,8 @@ def job_owner_address(job: JobSpec, machines: Collection[str]) -> str:
 
 def mail_subject(entries: Sequence[JournalEntry]) -> str:
     """Return the subject of a mail: one line, whatever a job's name is."""
-    entries = [one for one in entries if one.deed == "provider"][-1:] or entries  # the most urgent
+    # News about the provider of machines is the most urgent.
+    entries = [one for one in entries if one.deed == "provider"][-1:] or entries
     if len(entries) != 1:
         failed = sum(entry.deed == "failed" for entry in entries)
         return f"News about {len(entries)} jobs" + (f", {failed} failed" if failed else "")
@@ -343,7 +357,7 @@ class MqttAddress(Struct, frozen=True):
     port: int
     websocket: bool = False
     encrypted: bool = False
-    path: str = ""  # only for a WebSocket
+    path: str = ""  # Only an address of a WebSocket has a path.
 
 
 def parse_mqtt_address(text: str) -> MqttAddress:

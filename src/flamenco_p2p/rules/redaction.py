@@ -33,7 +33,10 @@ class Redactions:
 
 
 def own_redactions(*, homes: Iterable[str], host: str, user: str) -> Redactions:
-    """Return what identifies this machine and its user. `homes`: the paths of their home folder."""
+    """Return the names and folders that identify this machine and its user.
+
+    `homes` has all paths of the user's home folder.
+    """
     hosts = dict.fromkeys((host, host.partition(".")[0]), "(this machine)")
     return Redactions(dict.fromkeys(homes, "~"), {**hosts, user: "(user)"})
 
@@ -62,11 +65,11 @@ def _path_pattern(folder: str) -> re.Pattern[str]:
 
 
 def _redact_address(match: re.Match[str]) -> str:
-    """Replace an address, unless it is a loopback or unspecified one."""
+    """Return the replacement for a network address; loopback and unspecified addresses stay."""
     if _MAC_ADDRESS.fullmatch(match[0]):
         return "(address)"
     try:
         address = ipaddress.ip_address(match[0])
-    except ValueError:  # a time of day, for example
+    except ValueError:  # The match is no address, but a time of day, for example.
         return match[0]
     return match[0] if address.is_loopback or address.is_unspecified else "(address)"

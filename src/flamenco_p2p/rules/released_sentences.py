@@ -1,6 +1,6 @@
-"""The sentences by which versions up to 0.2.1 decide, and the notices that they stand for.
+"""Translate between notices and the sentences by which versions up to 0.2.1 decide.
 
-Such versions may be a worker, the manager, or the writer of old rows. So these sentences never
+Such a version may be a worker, the manager, or the writer of old rows. So these sentences never
 change, and no other module knows them. `store/released` says at which levels they are stored.
 """
 
@@ -82,7 +82,10 @@ def stops_requests(what: str) -> bool:
 
 
 def read_setting(detail: str) -> tuple[str, str | None]:
-    """Return the key and the value, None for the default, of an entry about a single setting."""
+    """Return the key and value from a journal entry about the change of a single setting.
+
+    The value is None if the setting was reset to its default.
+    """
     key, _, rest = ("" if "," in detail else detail).partition(" ")
     return key, None if rest.startswith("back ") else rest.removeprefix("to ")
 
@@ -150,19 +153,22 @@ _KEYWORDS: Final = {
     **dict.fromkeys(MEMORY_ERRORS, "out of memory"),
     errors.NO_OSL_CARD: "has no graphics card",
 }
-"""By these, older versions choose how often to try, whether to stop a job, and its repair."""
+"""Older versions search an error for these words, to decide on retries, stops and repairs."""
 _ADDED: Final = re.compile(rf"\[(?:{'|'.join(_KEYWORDS.values())})\] ")
 
 
 def error_sentence(error: Notice) -> str:
-    """Return an error's words, after the keywords that a rewording has taken out of them."""
+    """Return an error's text, prefixed with any keywords for older versions that it now lacks."""
     read = read_error(text := str(error))
     lost = (one for code, one in _KEYWORDS.items() if error.concerns(code) > read.concerns(code))
     return "".join(f"[{one}] " for one in lost if one not in text.lower()) + text
 
 
 def error_activity(error: Notice, beginning: str = _FAILED) -> str:
-    """Return the activity of a failed task. Job types and people search for its exit code."""
+    """Return the activity text of a failed task.
+
+    It includes the exit code, because job types and people search for that.
+    """
     values = error.values
     code = " (command exited abnormally with code {exit_code})" * ("exit_code" in values)
     details = (code + " (at frame {frame})" * ("frame" in values)).format_map(values)
@@ -171,7 +177,7 @@ def error_activity(error: Notice, beginning: str = _FAILED) -> str:
 
 @lru_cache(1024)
 def read_error(activity: str) -> Notice:
-    """Return the error in the activity of a failed task or job, whichever program has worded it."""
+    """Parse the error in the activity text of a failed task or job, whichever program wrote it."""
     text, values = activity.removeprefix(_FAILED), dict[str, Value]()
     for name, pattern in _DETAILS.items():
         if found := pattern.search(text):
@@ -189,7 +195,7 @@ def read_ending(message: str, *, has_failed: bool) -> Notice:
 
 
 def read_return_cause(cause: str, activity: str) -> ReturnCause | None:
-    """Return the cause that a worker has named, if this version knows it."""
+    """Return why a worker has given a task back, or None if this version knows no such cause."""
     if not cause and "has no room for the job's files" in activity:
         return ReturnCause.NO_DISK_SPACE
     return next((one for one in ReturnCause if one == cause), None)
@@ -202,7 +208,8 @@ _MAYBE_WRONG: Final = "Frames may look wrong."
 _MISSING_FILE: Final = re.compile(rf"[^.]* is missing: (.+?)\. {re.escape(_MAYBE_INCOMPLETE)}")
 _GB: Final = 1e9
 _BEGINNING: Final = re.compile(r"Completed(?: with up to [0-9.]+ GB of memory)?")
-_NUMBER: Final = r"([0-9]{1,9}\.[0-9]+)"  # so many gigabytes still fit into the log
+# Nine digits are the limit, as so many gigabytes still fit into the log.
+_NUMBER: Final = r"([0-9]{1,9}\.[0-9]+)"
 _MESSAGE: Final = re.compile(
     rf"Completed(?: with up to {_NUMBER} GB of memory)?"
     rf"( \((?:no rendering|rendering {_NUMBER} s(?:, starting {_NUMBER} s)?"
@@ -226,7 +233,7 @@ def read_remark(text: str) -> Notice:
 
 
 def separate_remarks(remark: Notice) -> list[Notice]:
-    """Return each missing file of a task's joined remarks by itself, and then the rest."""
+    """Split a task's joined remarks into one notice for each missing file, and one for the rest."""
     text = str(remark.values.get("text", ""))
     if "path" in remark.values or not (files := [*_MISSING_FILE.finditer(text)]):
         return [remark]
@@ -242,10 +249,10 @@ def with_remarks(completion: Completion, more: Sequence[Notice]) -> Completion:
 
 
 def completion_message(peak_bytes: int, sentences: Sequence[str] = ()) -> str:
-    """Return the activity of a completed task; it leaves out a negligible amount of memory.
+    """Return the activity text of a completed task, with its peak memory unless that is tiny.
 
-    The memory is that of the process, because Blender's own numbers are too low: 5 reports none for
-    most scenes, 3 and 4 leave out much.
+    The memory is that of the process, because Blender's own numbers are too low: Blender 5 reports
+    no memory for most scenes, and Blender 3 and 4 leave out much.
     """
     gigabytes = f"{peak_bytes / _GB:.2f}"
     text = "Completed" if gigabytes == "0.00" else f"Completed with up to {gigabytes} GB of memory"
@@ -268,7 +275,10 @@ def add_times(message: str, times: TaskTimes) -> str:
 def reported_completion(
     message: str, times: TaskTimes | None, memory_bytes: int | None, notices: Sequence[Notice]
 ) -> Completion:
-    """Return the facts of a worker's report, with times as exact as its message shows them."""
+    """Return the facts of a completed task from its worker's report.
+
+    Times are rounded as the report's message shows them.
+    """
     if memory_bytes is None and not notices:
         completion = read_completion(message)
     else:
@@ -277,7 +287,10 @@ def reported_completion(
 
 
 def _as_shown(times: TaskTimes) -> TaskTimes:
-    """Round to hundredths, but never rendering to 0: that marks tasks that do other work."""
+    """Round a task's times to hundredths of a second, as messages show them.
+
+    The rendering time never becomes 0, since that marks tasks that do other work.
+    """
     if not times.rendering:
         return TaskTimes()
     rendering, *others = (round(seconds, 2) for seconds in structs.astuple(times))
@@ -285,12 +298,15 @@ def _as_shown(times: TaskTimes) -> TaskTimes:
 
 
 def stored_completion(column: str, message: str) -> Completion:
-    """Return the facts of an attempt's row. Farms with older members store only the message."""
+    """Return the facts of a completed attempt from its stored row.
+
+    Farms with older members store only the `message`, which is then parsed.
+    """
     return _with_notices(_completions.decode(column)) if column else read_completion(message)
 
 
 def read_completion(message: str) -> Completion:
-    """Parse a `completion_message`; other texts, such as those of other workers, have no facts."""
+    """Parse a `completion_message`; any other text, as from Flamenco's workers, gives no facts."""
     if (match := _MESSAGE.fullmatch(message)) is None:
         return Completion()
     gigabytes, has_times, *phases, text = match.groups("")

@@ -11,7 +11,7 @@ from flamenco_p2p.vendor.packaging.version import InvalidVersion
 
 
 class Package(NamedTuple):
-    """A package that an update would import. `is_brought`: it lies in the update's own folder."""
+    """A package that an update would import; it `is_brought` if it is in the update's folder."""
 
     version: str
     requires: Sequence[str] = ()
@@ -19,9 +19,10 @@ class Package(NamedTuple):
 
 
 def next_to_bring(program: str, find: Callable[[str], Package | None]) -> Requirement | None:
-    """Return a direct or indirect requirement that is not met. Raises `ValueError`.
+    """Return the next package that an update must bring along; None if all are there.
 
-    If an installed package rejects a brought one, the installed one has to be brought, too.
+    Direct and indirect requirements of `program` count. If an installed package rejects the version
+    of a brought package, the installed one has to be brought, too. Raises `ValueError`.
     """
     first = Requirement(program)
     waiting, checked = [(first, first)], set()
@@ -44,7 +45,7 @@ def applicable(
 ) -> list[Requirement]:
     """Return the requirements whose markers hold, without their markers. Raises `ValueError`.
 
-    `environment` has those values of markers that differ from the running Python's.
+    `environment` has the values of markers that differ from those of the running Python.
     """
     variants = [{**environment, "extra": extra} for extra in ("", *extras)]
     requirements = []
@@ -56,7 +57,7 @@ def applicable(
 
 
 def is_met(requirement: Requirement, version: str) -> bool:
-    """Return whether an installed version meets a requirement. As in pip, a pre-release may."""
+    """Return whether an installed version meets a requirement. As in pip, pre-releases count."""
     try:
         return requirement.specifier.contains(version, prereleases=True)
     except InvalidVersion:
@@ -64,5 +65,5 @@ def is_met(requirement: Requirement, version: str) -> bool:
 
 
 def package_name(requirement: str) -> str:
-    """Return the package of a requirement as installers compare it. Raises `ValueError`."""
+    """Return the normalised name of the package in a requirement. Raises `ValueError`."""
     return canonicalize_name(Requirement(requirement).name)

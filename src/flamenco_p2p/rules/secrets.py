@@ -1,7 +1,8 @@
 """Keep secrets out of the texts that everybody in a farm can read.
 
-The output of tasks is for everybody, so the secrets that a node knows are masked in it. That of
-hooks, providers and servers may contain secrets that no node knows, so it is left out as a whole.
+The output of tasks is for everybody, so the secrets that a node knows are masked in it. The output
+of hooks, providers and servers may contain secrets that no node knows, so it is left out as a
+whole.
 """
 
 from __future__ import annotations
@@ -21,9 +22,10 @@ from flamenco_p2p.rules.lock import find_link
 MASK: Final = "***"
 
 _MIN_SECRET: Final = 8
-_MIN_TOKEN: Final = 16  # shorter parts of addresses are words, such as "webhooks"
+_MIN_TOKEN: Final = 16  # Shorter parts of an address are ordinary words, such as "webhooks".
 _MIN_FRAGMENT: Final = 4
-_CUT_LINE: Final = 10 * 1024  # workers cut lines at 40 KiB; a character has up to four bytes
+# A line this long may have been cut: workers cut at 40 KiB, and a character has up to four bytes.
+_CUT_LINE: Final = 10 * 1024
 _PART: Final = re.compile(r"[^\s/&=;,]+")
 _CREDENTIAL: Final = re.compile(r"(?i)auth|cookie|key|pass|secret|sig|token")
 _KEY: Final = re.compile(r"[0-9a-f]{32,}")
@@ -35,13 +37,13 @@ _QUOTE: Final = re.compile(r"([:,]|answers|redirects to) “(?:.*”|.*)")
 def without_quotes(failure: str) -> str:
     """Return why a hook, provider or notification has failed, without what the other side said.
 
-    It works on the sentence, since that is what the farm stores and what older nodes report.
+    This edits the finished sentence, since that is what the farm stores and older nodes report.
     """
     return _QUOTE.sub(r"\1 “…”", failure)
 
 
 def secrets_in(value: str) -> Iterator[str]:
-    """Yield a secret value; of an address, what is secret in it."""
+    """Yield the secrets in a setting's value: the value itself, or the secret parts of a URL."""
     if "://" not in value:
         yield value
         return
@@ -49,7 +51,8 @@ def secrets_in(value: str) -> Iterator[str]:
         address = urlsplit(value)
         if address.path.strip("/") or address.query:
             yield value
-        yield address.password or address.username or ""  # a token may stand alone
+        # A user name without a password may be a token.
+        yield address.password or address.username or ""
         yield from _tokens("", address.path)
         for pair in address.query.split("&"):
             name, _, text = pair.partition("=")
@@ -71,28 +74,35 @@ def _tokens(name: str, text: str) -> Iterator[str]:
 
 
 def _is_distinct(secret: str) -> bool:
-    """Return whether a secret can be masked. Gaps in ordinary text would reveal "flamenco"."""
+    """Return whether a secret is unusual enough to be masked.
+
+    Masking an ordinary word such as "flamenco" would reveal it, by the gaps in ordinary text.
+    """
     is_word = secret.isalpha() and secret[1:].islower()
     return len(secret) >= (_MIN_TOKEN if is_word else _MIN_SECRET)
 
 
 class Secrets:
-    """Masks these secrets, and the keys of access links, of which `access` has only the digests."""
+    """Masks secrets in a text: the given ones, and the keys of the farm's access links.
+
+    The keys are recognised by their digests, which is all that `access` has.
+    """
 
     def __init__(self, secrets: Iterable[str], access: Access) -> None:
         forms = {form for secret in secrets for form in (secret, unquote(secret))}
         self._secrets = sorted(filter(_is_distinct, forms), key=len, reverse=True)
-        self._unique = [one for one in self._secrets if "://" not in one]  # also in their parts
+        # Parts of these are masked, too, where a line was cut.
+        self._unique = [one for one in self._secrets if "://" not in one]
         self._access = access
 
     def including(self, secret: str) -> Secrets:
         return Secrets((*self._secrets, secret), self._access)
 
     def mask(self, text: str, *, follows_cut: bool = True) -> str:
-        """Return a piece of output without secrets, and without their parts where it was cut.
+        """Mask the secrets in a piece of output, and their parts where the output was cut.
 
         No piece waits for the next one, which may come much later, or go to another manager.
-        `follows_cut`: the text may continue an earlier one.
+        `follows_cut` says that the text may continue an earlier piece.
         """
         for secret in self._secrets:
             text = text.replace(secret, MASK)
@@ -119,7 +129,7 @@ class Secrets:
         return line[:start] + MASK + rest[size:] if size else line
 
     def _mask_end(self, line: str) -> str:
-        rest = line.rstrip(".…”")  # of a quote that was shortened
+        rest = line.rstrip(".…”")  # A quote that was shortened ends with these characters.
         size = max((_overlap(rest, secret) for secret in self._unique), default=0)
         digits = len(rest) - len(rest.rstrip("0123456789abcdef"))
         if self._access.links and _KEY_FRAGMENT.match(rest, len(rest) - digits):
@@ -128,7 +138,10 @@ class Secrets:
 
 
 def _overlap(first: str, second: str) -> int:
-    """Return how many characters both end `first` and begin `second`; 0 if only a few do."""
+    """Return by how many characters the end of `first` overlaps the start of `second`.
+
+    An overlap shorter than `_MIN_FRAGMENT` counts as 0.
+    """
     start, at = second[:_MIN_FRAGMENT], max(0, len(first) - len(second))
     while len(start) == _MIN_FRAGMENT and (at := first.find(start, at)) >= 0:
         if second.startswith(first[at:]):

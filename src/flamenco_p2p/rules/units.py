@@ -17,7 +17,7 @@ MAX_DURATION_MS: Final = 100 * 365 * 24 * 3_600_000
 
 
 def parse_duration(text: str) -> int:
-    """Return milliseconds, from Go's notation or words like “5 minutes”. Raises `ValueError`."""
+    """Parse a duration like "1h30m" or "5 minutes" into milliseconds. Raises `ValueError`."""
     text = text.strip()
     if text in ("0", "+0", "-0"):
         return 0

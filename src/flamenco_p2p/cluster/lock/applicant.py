@@ -1,4 +1,4 @@
-"""How this node gets into a locked farm: it asks until a person admits it, or it has a code."""
+"""Get this node into a locked farm, by asking until a person admits it, or with a code."""
 
 from __future__ import annotations
 
@@ -34,9 +34,11 @@ from flamenco_p2p.wire.older_nodes import merges_all_rows
 log = logging.getLogger(__name__)
 
 ASK_EVERY_S: Final = 2.0
-ANSWER_TIMEOUT_S: Final = 14.0  # a node holds a request for ten while its farm has no manager
+# A node holds a request for ten seconds while its farm has no manager.
+ANSWER_TIMEOUT_S: Final = 14.0
 SEARCH_S: Final = 8.0
-MAX_TRIED: Final = 4  # each wrong try counts against the farm's codes
+# Each wrong try counts against the farm's codes, so only a few nodes are tried.
+MAX_TRIED: Final = 4
 MAX_ANSWER_BYTES: Final = 1 << 20
 _WITH_CODE: Final = (
     "press “Make a code” there (the command `invite`), and enter it here, under “Access” in the "
@@ -51,9 +53,11 @@ class _Answer(NamedTuple):
 
 
 class Applicant:
-    """`note`: for people, why this node is not in yet. `renew_key` restarts it with another key.
+    """Asks the locked farms that this node has met to let it in.
 
-    With the setting `code`, this node joins only a farm that proves to know it.
+    `note` tells people why this node is not in the farm yet. The function `renew_key` restarts the
+    node with a new key. With the setting `code`, this node joins only a farm that proves that it
+    knows the code.
     """
 
     def __init__(self, membership: Membership, renew_key: Callable[[], Awaitable[None]]) -> None:
@@ -63,7 +67,7 @@ class Applicant:
         self._code_refused_by: set[bytes] = set()
         self._code_refusal = ""
         self._renew_key = renew_key
-        self._locked_nodes: dict[Address, NodeId | None] = {}  # the next one to ask comes first
+        self._locked_nodes: dict[Address, NodeId | None] = {}  # The first address is asked next.
         self._found = asyncio.Event()
         self.note, self.is_removed = "", False
 
@@ -74,10 +78,13 @@ class Applicant:
         self._found.set()
 
     async def require_open(self, farm: FarmId, url: str) -> None:
-        """Raise `Conflict` if another farm was locked since it was met, at `url` unless ""."""
+        """Raise `Conflict` if another farm has been locked since this node met it.
+
+        Unless `url` is empty, the farm's node at that address is asked first.
+        """
         if url:
             headers = {NODE_HEADER: format_id(self._identity.node)}
-            with suppress(FarmUnreachable):  # a farm that is off can be accepted
+            with suppress(FarmUnreachable):  # A person may accept a farm that is switched off.
                 async with Connection(url) as node:
                     answer = await node.call(
                         "GET", routes.CONNECT_PEER.path, headers=headers, limit_s=SEARCH_S
@@ -109,7 +116,9 @@ class Applicant:
                 await asyncio.sleep(ASK_EVERY_S)
 
     def _wants(self, node: NodeId | None, at: Address) -> bool:
-        if self._lock.connector.locked:  # others may only be behind, or this node was removed
+        # A member asks only if no peer is left: it may have been removed. Otherwise the refusing
+        # node probably just lacks the newest admissions.
+        if self._lock.connector.locked:
             return not self._is_connected()
         return node is None or self._membership.would_join(node, at.host)
 
@@ -121,7 +130,7 @@ class Applicant:
         if not self._lock.connector.admits(key):
             self._locked_nodes.pop(at, None)
             return
-        # The farm forgets a temporary node that was away.
+        # The farm forgets a temporary node that was away, so that node needs its code again.
         may_need_code = not self._lock.connector.locked or self._config.temporary
         if self._config.code and may_need_code:
             await self._use_own_code(at, key)
@@ -145,14 +154,18 @@ class Applicant:
             )
         elif answer.status == HTTPStatus.FORBIDDEN:
             self._set_note(f"The farm at {at.host} is locked. To join it, {_WITH_CODE}.")
-        elif answer.status == HTTPStatus.UNAUTHORIZED:  # it is open, but not on this network
+        # The farm is open, but does not trust this network.
+        elif answer.status == HTTPStatus.UNAUTHORIZED:
             self._set_note(f"A farm was found at {at.host}. {rules.closed_network()}")
-        elif answer.status == HTTPStatus.CONFLICT:  # it is open again, or has another lock
+        elif answer.status == HTTPStatus.CONFLICT:  # The farm is open again, or has another lock.
             self._locked_nodes.pop(at, None)
             self._membership.transport.retry_rejected()
 
     async def _use_own_code(self, at: Address, key: bytes) -> None:
-        """Try the setting `code` once at each of a few nodes: some may be of another farm."""
+        """Try the code from the settings at one node, unless too many nodes have refused it.
+
+        A few nodes get a try each, because some of them may belong to another farm.
+        """
         if key in self._code_refused_by or len(self._code_refused_by) >= MAX_TRIED:
             return
         try:
@@ -175,7 +188,11 @@ class Applicant:
         self.note, self.is_removed = note, is_removed
 
     async def join(self, typed: str, named: Address | None) -> str:
-        """Join a farm with a code; return its name. Raises `FarmError`."""
+        """Join a locked farm with the code or link that a person has typed; return its name.
+
+        `named` is the address of one of its machines; with None, nearby farms are tried. Raises
+        `FarmError`.
+        """
         (code, link), refusal = rules.parse_secret(typed), ""
         if self._lock.connector.locked and not self._locked_nodes and self._is_connected():
             raise Conflict(
@@ -187,7 +204,7 @@ class Applicant:
             try:
                 answer = await self._send_code(at, code, link)
             except (aiohttp.ClientError, OSError):
-                self._locked_nodes.pop(at, None)  # its machine is off, or has another address
+                self._locked_nodes.pop(at, None)  # The machine is off, or has another address now.
                 continue
             if answer.invitation is not None:
                 await self._accept(answer.invitation, at)
@@ -245,7 +262,7 @@ class Applicant:
         answer = await self._send(at, key, routes.JOIN_WITH_CODE.path, application)
         if answer.invitation and not hmac.compare_digest(answer.invitation.proof, proofs.farm):
             return _Answer(0, message=f"The machine at {at.host} does not know this code.")
-        # A stranger must not make a member lose its key.
+        # The answer “removed” makes this node discard its key, so only a member may give it.
         if answer.status == HTTPStatus.GONE and not self._lock.connector.admits(key):
             remedy = (
                 "If it is the right one, press “Unlock” or run `flamenco-p2p unlock` here first."

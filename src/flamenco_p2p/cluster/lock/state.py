@@ -1,7 +1,7 @@
 """Whether this node's farm is locked, and which keys are admitted.
 
-The farm's tables say that. A file says it, too: for a node that is just joining, and so that a node
-whose tables are lost or behind is never open for a moment.
+Both facts are in the farm's tables. A file has them, too, for a node that is just joining, and so
+that a node whose tables are lost or behind is never open for a moment.
 """
 
 from __future__ import annotations
@@ -31,9 +31,11 @@ FILE_NAME: Final = "admitted.json"
 
 
 class LockState:
-    """`stored`: what the tables say. `access`: the same, unless they are from before an invitation.
+    """Follows the farm's lock, and tells this node's connections which keys to admit.
 
-    `farms` returns the farm's ids, as far as the tables have them.
+    `stored` is the lock as the tables have it. `access` is the same, but it is empty while the
+    tables are still those from before this node was admitted. The function `farms` returns the
+    farm's ids from the tables.
     """
 
     def __init__(
@@ -42,7 +44,8 @@ class LockState:
         self.connector = lines_of(node)
         self._node, self.own_key = node, self.connector.own.public
         self._removed_by_path = folder / "removed-by"
-        self._removed_by = frozenset[bytes]()  # the members of locks that have removed this node
+        # The members of the farms that have removed this node, as `_member` encodes them.
+        self._removed_by = frozenset[bytes]()
         self.access = self.stored = Access()
         self._path = folder / FILE_NAME
         self._reads = reads
@@ -63,7 +66,7 @@ class LockState:
 
     @property
     def joining(self) -> frozenset[FarmId]:
-        """The ids of the farm that has admitted this node, until its tables have arrived."""
+        """The ids of the farm that has admitted this node; empty once its tables have arrived."""
         if self._known is None or not rules.is_ahead_of(self._known, self.access):
             return frozenset()
         return frozenset(map(FarmId, self._known.farms))
@@ -75,7 +78,10 @@ class LockState:
 
     @property
     def record(self) -> AccessRecord:
-        """This node's admissions and the unlocks in its history, for other generations."""
+        """This node's admissions and all unlocks in its tables.
+
+        From this record, other parts of the farm tell whether the node is a newcomer.
+        """
         return rules.record_of(self.stored, self._node)
 
     def is_newcomer(
@@ -89,7 +95,11 @@ class LockState:
         return rules.may_introduce(self.access, manager)
 
     async def record_removal(self, told_by: bytes) -> None:
-        """Keep away from members that have missed this node's removal: they merge all its rows."""
+        """Remember that the farm of the member with the key `told_by` has removed this node.
+
+        The node then keeps away from members that have missed the removal, because they would merge
+        all its rows.
+        """
         admitted = [one for ones in self.access.admissions.values() for one in ones]
         locks = {one.lock for one in admitted if one.key == told_by}
         locks -= rules.ended_by_others(self.access, self.own_key)
@@ -98,12 +108,15 @@ class LockState:
             await asyncio.to_thread(write_ids, self._removed_by_path, self._removed_by)
 
     def has_missed_removal(self, key: bytes, locks: Iterable[str]) -> bool:
-        """Return whether a member that lets this node in has a lock that has removed it."""
+        """Return whether the member with `key` belongs to a lock that has removed this node.
+
+        If such a member still lets this node in, it has not heard of the removal.
+        """
         ended = rules.ended_by_others(self.access, self.own_key)
         return any(self._member(lock, key) in self._removed_by for lock in {*locks} - ended)
 
     def _member(self, lock: str, key: bytes) -> bytes:
-        """Return a member's name, which expires with its lock and with this node's key."""
+        """Return an id for a member, which stops matching once the lock or our own key changes."""
         return lock.encode() + key + self.own_key
 
     def listen(self, listener: Callable[[], None]) -> None:
@@ -111,7 +124,7 @@ class LockState:
         self._listeners.append(listener)
 
     def read_file(self, *, has_left: bool) -> None:
-        """Read what the last run knew, unless this node has left that farm. Blocks."""
+        """Read the lock that the last run has saved; with `has_left`, delete it instead. Blocks."""
         if has_left:
             self._path.unlink(missing_ok=True)
         self._known = read_json(self._path, KnownLock, warns=True) or self._known
@@ -129,21 +142,24 @@ class LockState:
             self._update()
 
     async def accept(self, invitation: KnownLock) -> None:
-        """Belong to the locked farm that has admitted this node, from now on."""
+        """Take over the lock of the farm that has just admitted this node, and save it."""
         self._known = invitation
         self._unsaved.set()
         self._update()
         await self._save()
 
     def set_managers(self, managers: dict[bytes, bytes]) -> None:
-        """Follow what connected nodes say; see `introduced_keys`."""
+        """Admit the keys of managers that connected members follow, if these keys are new here.
+
+        `managers` maps the key of each connected node to the key of its manager.
+        """
         before = rules.introduced_keys(self.access, self._managers)
         self._managers = managers
         if rules.introduced_keys(self.access, managers) != before:
             self._update()
 
     def withdraw(self) -> None:
-        """Stop waiting for a farm that has admitted this node: the own tables count again."""
+        """Stop waiting for the farm that has admitted this node, and use our own tables again."""
         if self._known is not None and self._known.invited:
             self._known = msgspec.structs.replace(self._known, invited=False)
             self._unsaved.set()

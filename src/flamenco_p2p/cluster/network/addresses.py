@@ -1,6 +1,6 @@
-"""The addresses of other nodes: as text, and in a book that outlasts a restart.
+"""Parse and resolve the addresses of other nodes, and keep them in a book across restarts.
 
-Nodes find each other with the book where the network blocks multicast and broadcasts. It also has
+The book lets nodes find each other where the network blocks multicast and broadcasts. It also has
 the nodes' network cards, by which their machines can be woken.
 """
 
@@ -32,7 +32,7 @@ log = logging.getLogger(__name__)
 MAX_NODES: Final = 1000
 MAX_ADDRESSES: Final = 8
 _WRITE_DELAY_S: Final = 2.0
-_TIME_RESOLUTION_MS: Final = 60_000  # smaller changes of a time are not saved
+_TIME_RESOLUTION_MS: Final = 60_000  # A smaller change of a time does not cause a save.
 _STRANGERS_FOR_MS: Final = 30 * 86_400_000
 _MAX_NAME: Final = 100
 
@@ -40,7 +40,10 @@ RESOLVE_S: Final = 3.0
 
 
 class _Contact(Struct, frozen=True):
-    """When an address last worked and was last seen, in ms since 1970; 0: never."""
+    """An address of a node, with the times at which it last worked and was last announced.
+
+    The times are in ms since 1970, and 0 means never.
+    """
 
     host: str
     port: int
@@ -51,7 +54,7 @@ class _Contact(Struct, frozen=True):
 class _Peer(Struct):
     node: Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{32}\Z")]
     name: str
-    addresses: list[_Contact]  # the likeliest first
+    addresses: list[_Contact]  # The address that is most likely to work comes first.
     cards: tuple[NetworkCard, ...] = ()
 
 
@@ -65,7 +68,7 @@ def _recency(contact: _Contact) -> tuple[int, int]:
 
 
 class AddressBook:
-    """One node's address book. All methods except `load`, `run` and `write` return at once."""
+    """The saved addresses of other nodes. Only `load`, `run` and `write` touch the disk."""
 
     def __init__(self, folder: Path, own_id: NodeId) -> None:
         self._path = folder / PEERS_FILE
@@ -109,7 +112,7 @@ class AddressBook:
         self._record(node, name, _Contact(*address, now_ms, now_ms))
 
     def record_cards(self, node: NodeId, cards: tuple[NetworkCard, ...]) -> None:
-        """Record the network cards of a known node; older versions do not tell theirs."""
+        """Record the network cards of a known node. Older versions report no cards."""
         entry = self._entries.get(node)
         if entry is not None and cards and cards != entry.cards:
             entry.cards = cards
@@ -120,7 +123,10 @@ class AddressBook:
             self._unsaved.set()
 
     def forget_absent(self, members: Set[NodeId], removed: Set[NodeId]) -> None:
-        """Forget removed nodes, and non-members not seen for long, if the members are known."""
+        """Forget removed nodes, and non-members that have not been seen for a long time.
+
+        While `members` is empty, the farm is not known yet, so only removed nodes are forgotten.
+        """
         before_ms = clock.now_ms() - _STRANGERS_FOR_MS
         for node, entry in [*self._entries.items()]:
             seen_ms = max((times.seen_ms for times in entry.addresses), default=0)
@@ -128,12 +134,12 @@ class AddressBook:
                 self.forget(node)
 
     def nodes(self) -> tuple[NodeId, ...]:
-        """Return all known nodes, the last reached first."""
+        """Return all known nodes, beginning with the node that was reached most recently."""
         latest = {node: _recency(entry.addresses[0]) for node, entry in self._entries.items()}
         return tuple(sorted(latest, key=latest.__getitem__, reverse=True))
 
     def addresses(self, node: NodeId) -> tuple[Address, ...]:
-        """The likeliest comes first."""
+        """Return a node's addresses, beginning with the one that is most likely to work."""
         return tuple(Address(one.host, one.port) for one in self._entry(node).addresses)
 
     def reached_hosts(self, node: NodeId) -> list[str]:
@@ -179,8 +185,11 @@ def normalize_ip(text: str) -> str | None:
 
 
 def is_lost(ip: str) -> bool:
-    """Return whether this machine no longer has an address. Listing them all is much slower."""
-    if ip.startswith("fe80:"):  # it cannot be bound without its interface
+    """Return whether this machine no longer has an IP address.
+
+    This tries to bind the address, as listing all addresses is much slower.
+    """
+    if ip.startswith("fe80:"):  # A link-local address cannot be bound without its interface.
         return False
     try:
         with socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET) as probe:
@@ -191,7 +200,7 @@ def is_lost(ip: str) -> bool:
 
 
 async def resolve_avoiding(address: Address, own: Set[str]) -> list[Address]:
-    """Return a host's IP addresses, except those whose route begins at one of these own ones."""
+    """Resolve an address, leaving out results whose route begins at a local address in `own`."""
     return [at for at in await resolve(address) if not own or own_end_towards(at.host) not in own]
 
 
@@ -203,7 +212,10 @@ def url_of(address: Address) -> str:
 
 
 async def resolve(address: Address) -> list[Address]:
-    """Return a host's IP addresses, if any. Nodes accept no host name but their own."""
+    """Return the IP addresses of a host; the list is empty if its name cannot be resolved.
+
+    Callers dial by IP address, because a node accepts no host name but its own.
+    """
     if normalize_ip(address.host) is not None:
         return [address]
     try:

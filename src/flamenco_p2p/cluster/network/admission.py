@@ -42,7 +42,7 @@ class PeerAdmission:
     def __post_init__(self) -> None:
         self._run_id = secrets.token_bytes(8)
         self._started_s = clock.steady_s()
-        self.member_failed_s = float("-inf")  # when a handshake with a member has last failed
+        self.member_failed_s = float("-inf")  # When a handshake with a member last failed.
 
     async def admit(
         self,
@@ -52,7 +52,12 @@ class PeerAdmission:
         port: int | None = None,
         expected: NodeId | None = None,
     ) -> Greeting | HandshakeFailed:
-        """`key`: what the peer has proved, if anything. `port`, `expected`: what was dialled."""
+        """Run the handshake; return the peer's greeting, or the failure after closing the socket.
+
+        `key` is the public key that the peer has proved; it is empty without encryption. `port` and
+        `expected` are the port and the node that this node has dialled; both are None if the peer
+        has dialled.
+        """
         try:
             return await self._shake_hands(websocket, host, key, expected, dialled=port is not None)
         except HandshakeFailed as failure:
@@ -154,13 +159,20 @@ class PeerAdmission:
 
 
 def _for_strangers(greeting: Greeting) -> Greeting:
-    """Leave out other machines, cards and addresses. People need the names to accept a farm."""
+    """Return a greeting without other nodes, network cards and addresses.
+
+    The names stay, because people need them to accept a farm.
+    """
     return structs.replace(greeting, gossip=(), cards=(), addresses=())
 
 
 @dataclass(eq=False)
 class HandshakeFailed(Exception):
-    """The nodes did not connect. `peer_greeting`: if known; `by_peer`: the peer decided it."""
+    """A handshake has ended without a connection.
+
+    `peer_greeting` is None if no greeting had arrived. `by_peer` is true if the peer has closed the
+    connection.
+    """
 
     code: int
     reason: str
@@ -169,7 +181,8 @@ class HandshakeFailed(Exception):
 
 
 async def _send(websocket: WebSocket, frame: bytes) -> None:
-    with suppress(ConnectionError, aiohttp.ClientError, RuntimeError):  # receiving fails then, too
+    # If sending fails, the next receive fails too, and reports the error.
+    with suppress(ConnectionError, aiohttp.ClientError, RuntimeError):
         await websocket.send_bytes(frame)
 
 

@@ -1,6 +1,6 @@
 """The connections to peers: WebSockets with bounded send queues, and the table of connected nodes.
 
-asyncio sets TCP_NODELAY on its sockets.
+Nothing here sets TCP_NODELAY, because asyncio does that for its sockets.
 """
 
 from __future__ import annotations
@@ -45,28 +45,33 @@ class Connection:
 
     websocket: WebSocket
     peer_greeting: Greeting
-    address: Address  # where to dial the peer; port 0 if it is relayed, or did not say
-    key: bytes  # that the peer has proved; empty without encryption
-    dialled: bool  # by this node
-    relayed: bool = False  # it passes through a member
-    relay_url: str = ""  # a port of this machine that leads to a peer that cannot be dialled
+    # Where to dial the peer. The port is 0 if the peer is relayed, or has named no port.
+    address: Address
+    key: bytes  # The public key that the peer has proved; empty without encryption.
+    dialled: bool  # True if this node has opened the connection.
+    relayed: bool = False  # True if the connection passes through another member.
+    # If the peer cannot be dialled, this URL names a local port that leads to it.
+    relay_url: str = ""
 
     def __post_init__(self) -> None:
         self.node, self.name = self.peer_greeting.node, self.peer_greeting.name
-        self.told_hosts = self.peer_greeting.addresses  # all that the peer has, as it last said
+        # All IP addresses of the peer, from its latest greeting.
+        self.told_hosts = self.peer_greeting.addresses
         self.own_host = ""
-        with suppress(AttributeError, TypeError):  # it is closed already
+        with suppress(AttributeError, TypeError):  # A socket that is closed already has no address.
             self.own_host = normalize_ip(self.websocket.get_extra_info("sockname")[0]) or ""
         self.since_s = self.heard_s = self.sent_s = self.heartbeat_s = clock.steady_s()
-        self.rtt_s: float | None = None  # until it is measured
-        self.applied = 0  # the peer's applied index, as last reported
+        self.rtt_s: float | None = None  # The round-trip time is None until it is measured.
+        self.applied = 0  # The last log index that the peer has reported as applied.
         self.disk_full = False
-        self.clock_ahead_s: float | None = None  # of the peer's clock, compared with this one
-        # These two say who can open further connections to whom; None: unknown.
+        self.clock_ahead_s: float | None = None  # How far the peer's clock is ahead of ours.
+        # Whether this node can open further connections to the peer, and the peer to this node.
+        # None means unknown.
         self.can_dial = False if self.relayed else self.dialled or None
         self.peer_can_dial = False if self.relayed else not self.dialled or None
-        self.in_doubt = asyncio.Event()  # something suggests that `can_dial` has changed
-        self.neighbours: frozenset[NodeId] = frozenset()  # the peer relays connections to them
+        self.in_doubt = asyncio.Event()  # This event is set when `can_dial` should be tested again.
+        # The peer can relay connections to these nodes.
+        self.neighbours: frozenset[NodeId] = frozenset()
         self.close_reason: CloseReason | None = None
         self._queue: deque[tuple[bytes, bool]] = deque()
         self._queued_bytes = 0
@@ -78,16 +83,21 @@ class Connection:
 
     @property
     def url(self) -> str:
-        """Of the peer's API; empty if its port is unknown."""
+        """The URL of the peer's API; empty if its port is unknown."""
         return self.relay_url or url_of(self.address)
 
     def enqueue(self, frame: bytes, *, droppable: bool) -> None:
-        """A full queue drops droppable frames, or else aborts: the peer does not read."""
+        """Queue a message for sending.
+
+        A full queue first drops droppable messages. If that is not enough, the peer has stopped
+        reading, and the connection is aborted.
+        """
         if self._queued_bytes + len(frame) > MAX_QUEUED_BYTES:
             if droppable:
                 return
             kept: deque[tuple[bytes, bool]] = deque()
-            for queued, may_drop in reversed(self._queue):  # newer ones build on the others
+            # The newest messages are dropped first, because they build on the older ones.
+            for queued, may_drop in reversed(self._queue):
                 if may_drop and self._queued_bytes + len(frame) > MAX_QUEUED_BYTES:
                     self._queued_bytes -= len(queued)
                 else:
@@ -195,7 +205,7 @@ async def receive(websocket: WebSocket) -> bytes | CloseReason:
             case aiohttp.WSMsgType.BINARY:
                 return bytes(message.data)
             case aiohttp.WSMsgType.PING | aiohttp.WSMsgType.PONG:
-                continue  # heartbeats replace these
+                continue  # The nodes' own heartbeats replace WebSocket pings.
             case aiohttp.WSMsgType.CLOSE:
                 return CloseReason(message.data or 0, message.extra or "")
             case _:
@@ -206,10 +216,11 @@ async def close_socket(websocket: WebSocket, goodbye: tuple[CloseCode, str] | No
     """Send a close message and wait briefly for the peer's; then close the socket in any case."""
     try:
         raw_socket = websocket.get_extra_info("socket")
-    except AttributeError:  # asyncio's TLS raises this once it was closed twice
+    except AttributeError:  # asyncio's TLS transport raises this after it was closed twice.
         raw_socket = None
     code, reason = goodbye or (CloseCode.GOING_AWAY, "")
-    message = reason.encode()[:120].decode(errors="ignore").encode()  # whole characters that fit
+    # A close message has a size limit, and must not end in the middle of a character.
+    message = reason.encode()[:120].decode(errors="ignore").encode()
     if goodbye is None:
         _shutdown_socket(raw_socket)
     with suppress(TimeoutError, ConnectionError, aiohttp.ClientError, RuntimeError):
@@ -238,10 +249,10 @@ class TransportListener(Protocol):
     def on_peer(self, peer: Connection, *, up: bool) -> None: ...
 
     def on_way_changed(self) -> None:
-        """A peer has another URL, because it cannot be dialled."""
+        """A peer has a new URL, because it cannot be dialled and must call back."""
 
     def on_duplicate_id(self, node: NodeId) -> None:
-        """An older node has this node's id, so this one needs another."""
+        """An older node has the same id as this node, which therefore needs a new id."""
 
     def on_greeting(self, greeting: Greeting) -> None:
         """A peer has greeted again, with all details; they may have changed."""
@@ -250,11 +261,14 @@ class TransportListener(Protocol):
         """A node's machine has refused a connection at an address that worked before."""
 
     def on_locked_out(self, node: NodeId | None, at: Address) -> None:
-        """A locked node does not know this one. `node`: None if a person named the address."""
+        """A node of a locked farm has refused this node's key.
+
+        `node` is None if a person has named the address.
+        """
 
 
 class MembershipPolicy(Protocol):
-    """Decides which nodes may connect, and learns which could not."""
+    """Decides which nodes may connect, and is told about those that were rejected."""
 
     def greeting(self) -> Greeting:
         """Return this node's greeting; the transport fills in `boot`, `age_ms` and `gossip`."""
@@ -265,7 +279,7 @@ class MembershipPolicy(Protocol):
         """Return why a node at an IP address is rejected, or None."""
 
     def on_foreign_node(self, greeting: Greeting, url: str) -> None:
-        """A node of another farm has rejected this one, or was rejected."""
+        """A node of another farm has rejected this node, or was rejected by it."""
 
     def on_named_host(self, host: str) -> None:
         """This node is about to dial an IP address that a person has named."""
@@ -279,17 +293,18 @@ class MembershipPolicy(Protocol):
 class PeerConnections:
     """All connections with other nodes.
 
-    Two nodes that dial each other at once have two connections for a moment. Each sends on the one
-    that it last heard from. The node with the smaller id closes all but the one that it dialled
-    itself, once it receives something there. So only one side decides, and one connection remains.
-    But a near connection counts more than one through a VPN or a relay.
+    Two nodes that dial each other at once have two connections for a moment. Each node sends on the
+    connection on which it last heard the other. The node with the smaller id picks the best
+    connection, and closes the rest once it receives something there. So only one side decides, and
+    one connection remains. A direct connection is better than one through a VPN or a relay; among
+    equals, the deciding node keeps the one that it has dialled.
     """
 
     def __init__(self, own: NodeId, listener: TransportListener) -> None:
         self._own = own
         self._listener = listener
         self._peers: dict[NodeId, list[Connection]] = {}
-        self.tunnels: frozenset[str] = frozenset()  # this machine's addresses in VPNs
+        self.tunnels: frozenset[str] = frozenset()  # This machine's own IP addresses in VPNs.
 
     def is_near(self, connection: Connection) -> bool:
         return not connection.relayed and connection.own_host not in self.tunnels
@@ -314,7 +329,11 @@ class PeerConnections:
         return [*filter(None, map(self.get, self._peers))]
 
     def reachable_nodes(self) -> list[KnownNode]:
-        """Of temporary nodes only the newest: hundreds of them need only a few neighbours each."""
+        """Return the connected nodes with their addresses, to be passed on to other nodes.
+
+        Only the newest temporary nodes are included: there may be hundreds, and each of them needs
+        only a few neighbours.
+        """
         best = self.best_connections()
         temporary = [c for c in best if c.peer_greeting.temporary]
         best = [c for c in best if not c.peer_greeting.temporary] + temporary[-GOSSIPED_TEMPORARY:]
@@ -339,7 +358,7 @@ class PeerConnections:
         return True
 
     def close_surplus(self, connection: Connection) -> None:
-        """Close the other connections with the same node, if this is the one to keep."""
+        """Close the other connections with the same node, if `connection` is the one to keep."""
         node = connection.node
         connections = self._peers.get(node, ())
         if len(connections) < 2 or self._own > node:

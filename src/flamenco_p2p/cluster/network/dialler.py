@@ -1,7 +1,7 @@
 """Dial other nodes: which ones, at which addresses, and when to try again.
 
-An address is only a hint: any machine may get it at any time, this one too. So what was found at an
-address never keeps a node from being dialled there once it is heard there again.
+An address is only a hint: any machine may get it at any time, including this machine. So a node
+that announces itself at an address is dialled there, whatever was found there before.
 """
 
 from __future__ import annotations
@@ -45,12 +45,13 @@ FIRST_RETRY_S: Final = 0.3
 URGENT_RETRY_S: Final = 2.0
 NORMAL_RETRY_S: Final = 10.0
 REJECTED_RETRY_S: Final = 30.0
-UNREACHABLE_RETRY_S: Final = 60.0  # it dials this node when it is back
+# A long pause does no harm, as a node that comes back dials this node itself.
+UNREACHABLE_RETRY_S: Final = 60.0
 UNREACHABLE_AFTER_FAILURES: Final = 30
 
 
 class Dialler:
-    """Tries each address of a node, and then a member that is connected with it."""
+    """Connects to a node: at each of its addresses, and then through a member that relays."""
 
     def __init__(self, admission: PeerAdmission, targets: DialTargets, relay: Relay) -> None:
         self._connector = lines_of(admission.own)
@@ -60,18 +61,24 @@ class Dialler:
         self._refusals: dict[Address, str] = {}
 
     def refusals(self) -> list[str]:
-        """Return why nodes that are not connected in another way refuse this machine."""
+        """Return the reasons why other nodes refuse this machine, as sentences for people.
+
+        A node that is connected at another address is left out.
+        """
         connected, has = self._admission.peers.nodes(), self._targets.has
         return [why for at, why in self._refusals.items() if not any(has(n, at) for n in connected)]
 
     async def dial(
         self, session: aiohttp.ClientSession, target: DialTarget, *, nearer: bool
     ) -> Connection | None:
-        """`nearer`: the node is connected, so only a way without VPN or relay is of use."""
+        """Try to connect to a target; return None if that fails.
+
+        With `nearer`, the node is connected already, so only ways without VPN or relay are tried.
+        """
         rejected, has_answered, refused_by = False, False, None
         avoided = self._admission.peers.tunnels if nearer else frozenset()
         for address in target.attempts():
-            # A stranger at a former address says nothing about this node.
+            # Only a rejection at the likeliest address counts: a stranger may have a former one.
             is_likeliest = target.likeliest_first()[:1] in ([], [address])
             for at in await self._resolve(target, address, avoided):
                 try:
@@ -97,7 +104,8 @@ class Dialler:
         if not (has_answered or nearer):
             if (connection := await self._dial_by_relay(session, target)) is not None:
                 return connection
-            # On the network of an outside machine, another one may have that address.
+            # This machine is outside the farm's network, where a stranger may have the member's
+            # address. So a rejection says nothing about the member.
             rejected &= not (self._relay.is_outside and target.node)
         self._targets.on_failed(target, clock.steady_s(), rejected=rejected)
         if refused_by is not None:
@@ -149,7 +157,8 @@ class Dialler:
         if isinstance(error, LockedOut):
             listener.on_locked_out(node, at)
         if node is not None:
-            # At any other address, a firewall or another machine may refuse.
+            # A refusal proves that the node has ended only at the address where it was reached.
+            # Elsewhere, a firewall or another machine may refuse.
             is_refused = isinstance(cause, ConnectionRefusedError) and at == target.reached
             if is_refused and node not in self._admission.peers:
                 listener.on_connection_refused(node)
@@ -160,12 +169,17 @@ class Dialler:
         if at not in self._refusals:
             log.warning("The farm at %s refuses this machine: %s", at.host, why)
         self._refusals[at] = f"The farm at {at.host} refuses this machine: {why}"
-        target.failures = min(target.failures, UNREACHABLE_AFTER_FAILURES - 1)  # it is there
+        # A node that refuses this machine is running, so it must not count as unreachable.
+        target.failures = min(target.failures, UNREACHABLE_AFTER_FAILURES - 1)
 
     async def _ask_why(
         self, session: aiohttp.ClientSession, node: NodeId | None, at: Address
     ) -> str:
-        """Return the reason that the error of a WebSocket lacks. The other node learns who asks."""
+        """Ask a node by plain HTTP why it refuses this machine; return "" if it does not say.
+
+        The error of a refused WebSocket lacks the reason. The request also tells the other node who
+        asks.
+        """
         ids = {protocol.NODE_HEADER: self._admission.own, protocol.ADDRESSEE_HEADER: node}
         headers = {name: format_id(one) for name, one in ids.items() if one}
         with suppress(aiohttp.ClientError, OSError, msgspec.MsgspecError, UnicodeError):
@@ -186,22 +200,26 @@ class DialTarget(Struct):
     """A node to dial, or with `node` None an address whose node is not known yet."""
 
     node: NodeId | None
-    addresses: dict[Address, float] = field(default_factory=dict)  # last heard, steady s; 0: never
-    reached: Address | None = None  # where dialling last succeeded
-    host_name: Address | None = None  # by which a person has named the node
-    has_relay: bool = False  # a peer has named it as its neighbour
+    # The values say when the node was last heard there, on the steady clock; 0 means never.
+    addresses: dict[Address, float] = field(default_factory=dict)
+    reached: Address | None = None  # The address at which dialling last succeeded.
+    host_name: Address | None = None  # Set if a person has given a host name for the node.
+    has_relay: bool = False  # True if a peer has offered to relay to the node.
     failures: int = 0
     rejected: bool = False
     due_s: float = 0.0
     dialling: bool = False
 
     def likeliest_first(self) -> list[Address]:
-        """Return the addresses, the one that was heard last first, then the newest."""
+        """Return the addresses, ordered by when the node was last heard there, latest first.
+
+        In a tie, the address that was added last comes first.
+        """
         newest_first = list(reversed(self.addresses))
         return sorted(newest_first, key=lambda address: -self.addresses[address])
 
     def attempts(self) -> Iterator[Address]:
-        """Yield each address once. One that is heard meanwhile comes next."""
+        """Yield each address to dial once; an address that is announced meanwhile comes next."""
         tried: set[Address] = set()
         while left := [one for one in self.likeliest_first() if one not in tried]:
             tried.add(left[0])
@@ -232,7 +250,7 @@ class DialTargets:
         return True
 
     def on_relay_found(self, node: NodeId) -> None:
-        """Dial a node at once, as a peer has connected with it."""
+        """Dial a node at once, because a peer has offered to relay connections to it."""
         if node != self._own and (target := self._target_for(node)) is not None:
             target.has_relay, target.failures, target.due_s = True, 0, 0.0
 
@@ -245,7 +263,7 @@ class DialTargets:
         return node in self._nodes and address in self._nodes[node].addresses
 
     def on_heard(self, node: NodeId, address: Address, now_s: float) -> None:
-        """Dial a node at once where it has announced itself, unless it rejects this one there."""
+        """Dial a node at once where it has announced itself, unless it has rejected us there."""
         self._own_addresses.discard(address)
         self.add_address(node, address)
         if (target := self._nodes.get(node)) is not None:
@@ -292,10 +310,14 @@ class DialTargets:
     def on_connected(
         self, target: DialTarget, node: NodeId, dialled: Address, at: Address, now_s: float
     ) -> None:
-        """Record that dialling led to this node. `at`: the IP address behind `dialled`."""
+        """Record that dialling the address `dialled` has led to `node`.
+
+        `at` is the IP address that `dialled` was resolved to.
+        """
         if target.node != node:
             self._drop(target, dialled)
-            if dialled == target.host_name:  # the name server may be behind
+            # The name server may be out of date, so the name is tried again later.
+            if dialled == target.host_name:
                 self.on_failed(target, now_s)
         self.add_address(node, at)
         if (known := self._nodes.get(node)) is not None:
@@ -330,7 +352,7 @@ class DialTargets:
     def on_disconnected(
         self, node: NodeId, at: Address, heard_s: float, now_s: float, *, at_once: bool
     ) -> None:
-        """Plan the next dialling after the last connection with a node has ended."""
+        """Plan when to dial a node again, after the last connection with it has ended."""
         if (target := self._nodes.get(node)) is None:
             return
         if at in target.addresses:
@@ -343,7 +365,10 @@ class DialTargets:
             self.on_failed(target, now_s)
 
     def gossip_sample(self, first: Iterable[KnownNode]) -> tuple[KnownNode, ...]:
-        """Return some nodes to tell a new peer of: `first`, then others that were reached."""
+        """Return a random sample of nodes and their addresses, to tell a new peer about them.
+
+        It is drawn from `first` and from the other nodes that this node has reached.
+        """
         chosen = {known.node: known for known in first}
         for target in self._nodes.values():
             if target.node is not None and target.reached is not None:

@@ -34,26 +34,28 @@ INTERFACE_POLL_S: Final = 3.0
 
 FIRST_BROADCAST_S: Final = 5.0
 LATER_BROADCAST_S: Final = 30.0
-FREQUENT_ROUNDS: Final = 12  # at the start and after a change of networks
-ASKING_ROUNDS: Final = 3  # the first of those ask for an answer
+# This many rounds of broadcasts come quickly after the start and after a change of networks.
+FREQUENT_ROUNDS: Final = 12
+ASKING_ROUNDS: Final = 3  # This many of the first broadcasts ask other nodes for an answer.
 MAX_RECEIVED_PER_S: Final = 200
 MAX_ANSWERED_PER_S: Final = 20
-ECHO_S: Final = 0.5  # a node hears its own broadcast by then, unless a firewall drops it
+ECHO_S: Final = 0.5  # A node hears its own broadcast within this time, unless a firewall drops it.
 SWEEP_PREFIX: Final = 24
 SWEEP_STEP_S: Final = 0.002
-SWEEP_EVERY_ROUNDS: Final = 3  # of the frequent ones
+# While broadcasts are frequent, only every third round may ask each nearby address.
+SWEEP_EVERY_ROUNDS: Final = 3
 
 SERVICE: Final = "_flamenco-p2p._tcp.local."
 MDNS_REFRESH_S: Final = 45.0
 MDNS_RETRY_S: Final = 10.0
-MAX_QUEUED_NAMES: Final = 1000  # names that wait to be resolved
+MAX_QUEUED_NAMES: Final = 1000
 NAME_RESOLVERS: Final = 4
 _RESOLVE_MS: Final = 3000
 
 
 @dataclass(eq=False)
 class Discovery:
-    """Announces this node on its networks and reports others.
+    """Announces this node on its networks, and reports the other nodes that it hears.
 
     `on_sighting` is called on the event loop, often, once for each address of a node and also for
     known nodes. It must return at once and raise nothing. A sighting with this node's own id is
@@ -62,14 +64,18 @@ class Discovery:
 
     announcement: Announcement
     on_sighting: Callable[[DiscoveredNode], None]
-    host: str = ""  # the address that the node serves on; "" or 0.0.0.0: all
+    host: str = ""  # The address that the node serves on; "" and 0.0.0.0 mean all.
     port: int = UDP_PORT
-    interfaces: tuple[Interface, ...] = ()  # on which it looks for other nodes
+    interfaces: tuple[Interface, ...] = ()  # The interfaces on which nodes are searched now.
     is_alone: Callable[[], bool] = lambda: False
-    is_trusted: Callable[[str], bool] = lambda _: False  # the network of an own address
+    # Tells whether one of this machine's addresses is on a trusted network.
+    is_trusted: Callable[[str], bool] = lambda _: False
 
     async def run(self) -> None:
-        """Run until cancelled, also without a network. The goodbye takes a quarter of a second."""
+        """Announce and search until cancelled, even while the machine has no network.
+
+        Saying goodbye after the cancellation takes a quarter of a second.
+        """
         broadcasts = BroadcastDiscovery(self.on_sighting, self.port, self.is_alone, self.is_trusted)
         methods = MdnsDiscovery(self.on_sighting), broadcasts
         problem_log = ProblemLog(log, "Cannot read this machine's networks")
@@ -90,7 +96,7 @@ class Discovery:
 
 
 class _Method:
-    """Announces this node and reports others while `run` runs. Problems are logged and retried."""
+    """One method of discovery, which works while `run` runs. Problems are logged and retried."""
 
     def __init__(self, on_sighting: Callable[[DiscoveredNode], None]) -> None:
         self._on_sighting = on_sighting
@@ -104,12 +110,12 @@ class _Method:
 
 
 class BroadcastDiscovery(_Method):
-    """For networks that block multicast.
+    """Discovery by UDP broadcast, for networks that block multicast.
 
     All nodes of a machine listen on `port`. A broadcast reaches them all, but an answer to that
     port would reach only one. So each node sends from a port of its own and gets answers there.
 
-    Behind a firewall, a node hears only answers. Windows lets those to a broadcast in, so a node
+    Behind a firewall, a node hears only answers. Windows lets answers to a broadcast in, so a node
     keeps asking while it is alone. Other firewalls admit only the answer of a machine that was
     asked by its address, so a node that does not hear itself asks each address near its own.
     """
@@ -124,7 +130,8 @@ class BroadcastDiscovery(_Method):
         super().__init__(on_sighting)
         self._is_alone = is_alone
         self._is_trusted = is_trusted
-        self._heard_itself: set[str] = set()  # from these own addresses, in this round
+        # The local addresses from which this node has heard its own broadcast in this round.
+        self._heard_itself: set[str] = set()
         self._port = port
         self._sent = 0
         self._listener: asyncio.DatagramTransport | None = None
@@ -153,7 +160,7 @@ class BroadcastDiscovery(_Method):
                     transport.abort()
 
     async def _open(self) -> None:
-        """Open the sockets that are closed; one of the two is better than none."""
+        """Open the sockets that are closed. The sending socket is useful even alone."""
         try:
             if self._sender is None or self._sender.is_closing():
                 self._sender = await self._endpoint(0)
@@ -167,7 +174,7 @@ class BroadcastDiscovery(_Method):
         return await listen(bound, self._on_datagram, self._on_error)
 
     def _on_error(self, error: Exception) -> None:
-        # Connection refused: the node that was answered is gone.
+        # A refused or reset connection only means that the node that got our answer is gone.
         if isinstance(error, OSError) and error.errno not in (errno.ECONNREFUSED, errno.ECONNRESET):
             self._problem_log.report(error)
 
@@ -214,10 +221,11 @@ class BroadcastDiscovery(_Method):
 
 
 class MdnsDiscovery(_Method):
-    """Multicast DNS. A record outlives a killed node by an hour, so it is no sign of life.
+    """Discovery by multicast DNS.
 
-    Browsers ask ever more rarely, and no record is announced again by itself. So that nodes find
-    each other soon after a network failure, each node regularly announces itself and asks anew.
+    A record outlives a killed node by an hour, so it is no sign of life. mDNS clients ask ever more
+    rarely, and no record is announced again by itself. So that nodes find each other soon after a
+    network failure, each node regularly announces itself and asks again.
     """
 
     def __init__(self, on_sighting: Callable[[DiscoveredNode], None]) -> None:
@@ -226,7 +234,7 @@ class MdnsDiscovery(_Method):
         self._problem_log = ProblemLog(log, "mDNS does not work")
 
     async def run(self) -> None:
-        logging.getLogger("zeroconf").setLevel(logging.ERROR)  # it logs every lost packet
+        logging.getLogger("zeroconf").setLevel(logging.ERROR)  # zeroconf logs every lost packet.
         async with asyncio.TaskGroup() as group:
             for _ in range(NAME_RESOLVERS):
                 group.create_task(self._resolve_names())
@@ -254,7 +262,9 @@ class MdnsDiscovery(_Method):
             while self._announcement is not None and interfaces == self._interfaces:
                 self._changed.clear()
                 record = _record(self._announcement, interfaces)
-                if browser is None:  # its name has the node's id, so no other has it
+                # The record's name contains the node's id, so no check for a name conflict is
+                # needed.
+                if browser is None:
                     announced = await mdns.async_register_service(
                         record, cooperating_responders=True
                     )
@@ -278,7 +288,7 @@ class MdnsDiscovery(_Method):
         self, zeroconf: Zeroconf, service_type: str, name: str, state_change: ServiceStateChange
     ) -> None:
         if state_change is not ServiceStateChange.Removed:
-            with suppress(asyncio.QueueFull):  # it will be announced again
+            with suppress(asyncio.QueueFull):  # A dropped name will be announced again.
                 self._names.put_nowait((zeroconf, name))
 
     async def _resolve_names(self) -> None:
@@ -287,7 +297,7 @@ class MdnsDiscovery(_Method):
             info = AsyncServiceInfo(SERVICE, name)
             try:
                 resolved = await info.async_request(zeroconf, _RESOLVE_MS)
-            except (OSError, Error):  # it was closed meanwhile
+            except (OSError, Error):  # zeroconf was closed while the name waited.
                 continue
             instance, own = name.removesuffix(f".{SERVICE}"), self._announcement
             other = wire.from_txt_record(instance, info.port, info.properties) if resolved else None
@@ -307,7 +317,8 @@ def _require_usable(interface: Interface) -> None:
         with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as probe:
             probe.bind((interface.address, 0, 0, socket.if_nametoindex(interface.name)))
     except OSError as error:
-        if error.errno == errno.EADDRNOTAVAIL:  # Windows knows its adapters by other names here
+        # Other errors are ignored, as Windows knows its adapters by other names here.
+        if error.errno == errno.EADDRNOTAVAIL:
             raise
 
 

@@ -1,4 +1,4 @@
-"""Store the trust that a node has given by itself, apart from its farm's tables."""
+"""Store the networks that a node trusts by its own decision, apart from its farm's tables."""
 
 from __future__ import annotations
 
@@ -21,20 +21,25 @@ FORMER_USE_FILE: Final = "former-networks.json"
 
 
 class OwnTrust:
-    """`network_ids`: the networks of the node's first start, and those kept in an update.
+    """The networks that this node trusts without a person's choice, kept in two files.
 
-    They are None until they are settled; versions up to 0.3.0 stored none.
+    `network_ids` has the networks of the node's first start, and those that kept their trust in an
+    update. It is None until they are known; versions up to 0.3.0 stored no networks.
     """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self.network_ids: frozenset[str] | None = None
         self.former_use = FormerUse()
-        self._saved: dict[str, object] = {}  # by the file's name
+        self._saved: dict[str, object] = {}  # The keys are file names.
         self._saving = asyncio.Lock()
 
     async def load(self, answered_at: Iterable[str]) -> None:
-        """`answered_at`: the IP addresses at which members have answered so far."""
+        """Read both files.
+
+        `answered_at` has the IP addresses at which members have answered so far. At the first start
+        after an update, they become `former_use`.
+        """
         path = self._folder / FIRST_NETWORKS_FILE
         self.network_ids = await asyncio.to_thread(read_json, path, frozenset[str], warns=True)
         path = self._folder / FORMER_USE_FILE
@@ -47,15 +52,23 @@ class OwnTrust:
         self.network_ids = frozenset(network_ids).union(self.network_ids or ())
 
     def withdraw(self, network_ids: Iterable[str]) -> None:
-        """Forget networks, since the farm's own record of that ends if the node joins another."""
+        """Forget networks that are no longer trusted.
+
+        The farm's tables record a withdrawal, too, but are replaced if the node joins another farm.
+        """
         if self.network_ids is not None:
             self.network_ids = self.network_ids.difference(network_ids)
 
     async def save(self) -> None:
-        """Write what has changed. After a crash in between, an update's adoption is repeated."""
+        """Write the files whose content has changed.
+
+        After a crash between the two writes, the trust from before an update is taken over again.
+        """
         async with self._saving:
             is_first = self._saved.get(FORMER_USE_FILE) is None
-            if is_first:  # it depends on whether the other file exists
+            # `load` derives a missing `former_use` from the absence of the other file, so this file
+            # must be written first.
+            if is_first:
                 await self._write(FORMER_USE_FILE, self.former_use)
             await self._write(FIRST_NETWORKS_FILE, self.network_ids)
             await self._write(FORMER_USE_FILE, self.former_use)

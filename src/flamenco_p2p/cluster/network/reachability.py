@@ -1,4 +1,4 @@
-"""Observe whether this node can dial a connected node, and use its call back where it cannot."""
+"""Observe whether this node can dial a connected peer; if not, let the peer call back."""
 
 from __future__ import annotations
 
@@ -23,12 +23,16 @@ log = logging.getLogger(__name__)
 
 ANSWER_S: Final = 5.0
 PAUSE_S: Final = 0.5
-RETRY_S: Final = 15.0  # a person may have opened the firewall
+# A peer that cannot be dialled is tried again, as a person may open its firewall.
+RETRY_S: Final = 15.0
 
 
 @dataclass(eq=False)
 class Reachability:
-    """Pings peers at their addresses. `on_changed` gets a connection whose `can_dial` is new."""
+    """Pings peers at their addresses, to learn whether this node can dial them.
+
+    `on_changed` is called with each connection whose `can_dial` has changed.
+    """
 
     node: NodeId
     relay: Relay
@@ -52,14 +56,16 @@ class Reachability:
     async def _can_dial(self, connection: Connection) -> bool:
         began_s = clock.steady_s()
         while not await self._answers(connection):
-            if connection.heard_s > began_s:  # a peer that is silent altogether may be gone
+            # A failed ping blames the way only if the peer is still heard: otherwise it may be
+            # gone.
+            if connection.heard_s > began_s:
                 return False
             await asyncio.sleep(PAUSE_S)
         return True
 
     async def _answers(self, connection: Connection) -> bool:
-        # Behind a router, the address may lead to another node.
-        # A firewall lets old connections pass, so each ping needs a new one.
+        # The request names its addressee, as the address may lead to another node behind a router.
+        # A firewall lets old connections pass, so each ping needs a new connection.
         headers = {ADDRESSEE_HEADER: format_id(connection.node), "Connection": "close"}
         url = url_of(connection.address) + routes.PING_PEER.path
         ping = lines_of(self.node).request(self.session, "GET", url, headers=headers)

@@ -41,21 +41,22 @@ from flamenco_p2p.wire.cluster.peer_protocol import (
 log = logging.getLogger(__name__)
 
 CALL_BACK_S: Final = 10.0
-SILENCE_S: Final = 120.0  # a broken connection only falls silent
+# A silent pipe ends after this time, as a broken connection gives no error.
+SILENCE_S: Final = 120.0
 _PIECE_BYTES: Final = 64 * 1024
 _LOOPBACK: Final = "127.0.0.1"
 _TLS_HANDSHAKE: Final = b"\x16"
 
 
 class _End(NamedTuple):
-    """One end of a pipe. `read` returns b"" at the end."""
+    """One end of a relayed byte stream. `read` returns b"" once the stream has ended."""
 
     read: Callable[[], Awaitable[bytes]]
     write: Callable[[bytes], Awaitable[None]]
 
 
 class _Arrival(NamedTuple):
-    """A relayed connection to this node's own port. `neighbour`: the node that has brought it."""
+    """A relayed connection to this node's own port; `neighbour` is the node that brought it."""
 
     neighbour: NodeId
     writer: asyncio.StreamWriter
@@ -63,17 +64,20 @@ class _Arrival(NamedTuple):
 
 class Relay:
     def __init__(self, node: NodeId, peers: PeerConnections) -> None:
-        self.outside: frozenset[NodeId] = frozenset()  # the nodes that only dial
-        self.is_outside = False  # this node is one of them
+        # These nodes are outside the farm's network, and are never dialled.
+        self.outside: frozenset[NodeId] = frozenset()
+        self.is_outside = False  # True if this node is outside the farm's network.
         self.own_address = Address(_LOOPBACK, 0)
         self._node = node
         self._connector = lines_of(node)
         self._peers = peers
         self._ports: dict[NodeId, asyncio.Server] = {}
         self._opening = asyncio.Lock()
-        self._waiting: set[asyncio.StreamWriter] = set()  # accepted, and not carried yet
+        # These connections are accepted, but not yet passed on.
+        self._waiting: set[asyncio.StreamWriter] = set()
         self._relay_of: dict[NodeId, NodeId] = {}
-        self._arrivals: dict[Address, _Arrival] = {}  # by the address from which they seem to come
+        # The keys are the local addresses from which the connections seem to come.
+        self._arrivals: dict[Address, _Arrival] = {}
         self._calls: dict[str, asyncio.Future[tuple[_End, asyncio.Event]]] = {}
         self._work: asyncio.Queue[Callable[[], Awaitable[None]]] = asyncio.Queue()
         self._session: aiohttp.ClientSession
@@ -99,7 +103,7 @@ class Relay:
             return _address_of(self._ports[node])
 
     def on_disconnected(self, node: NodeId) -> None:
-        """End what a lost neighbour has brought: a request must not arrive long after its time."""
+        """Abort the connections that came through a lost peer, so no request arrives late."""
         for arrival in self._arrivals.values():
             if arrival.neighbour == node:
                 arrival.writer.transport.abort()
@@ -118,7 +122,10 @@ class Relay:
         self._work.put_nowait(partial(self._carry, node, reader, writer))
 
     def came_by_relay(self, node: NodeId, remote: Address) -> bool:
-        """Return whether a node's connection came through a member, which then leads back to it."""
+        """Return whether a connection from `remote` came through another member.
+
+        If so, that member is remembered as the way back to `node`.
+        """
         if (arrival := self._arrivals.get(remote)) is not None:
             self._relay_of[node] = arrival.neighbour
         return arrival is not None
@@ -128,23 +135,27 @@ class Relay:
         return any(address.host == host for address in self._arrivals)
 
     def neighbours(self) -> frozenset[NodeId]:
-        """Return the nodes to offer to others. Temporary ones dial those that they need."""
+        """Return the nodes to which this node offers to relay connections.
+
+        Temporary nodes are left out, as they dial the nodes that they need themselves.
+        """
         direct = filter(None, map(self._direct, self._peers.nodes()))
         return frozenset(one.node for one in direct if not one.peer_greeting.temporary)
 
     def relay_to(self, node: NodeId) -> Connection | None:
-        """Return the connection with a member that leads to a node."""
+        """Return the connection with a member that can relay to `node`, or None."""
         others = self._peers.nodes() - self.outside - {node}
         direct = {one.node: one for one in filter(None, map(self._direct, others))}
         if node in self._peers and (known := self._relay_of.get(node)) in direct:
             return direct[known]
         offering = [one for one in direct.values() if node in one.neighbours]
-        if not offering and self.is_outside:  # up to version 0.3.0, nodes name no neighbours
+        # Up to version 0.3.0, nodes do not say to whom they can relay, so any of them is tried.
+        if not offering and self.is_outside:
             offering = [one for one in direct.values() if not one.peer_greeting.calls_back]
         return secrets.choice(offering) if offering else None
 
     def _direct(self, node: NodeId) -> Connection | None:
-        """Return a connection that passes through no member, if its node calls back."""
+        """Return a connection with `node` that passes through no member and supports call backs."""
         for one in reversed(self._peers.connections_to(node)):
             calls_back = bool(one.key) if self._connector.locked else one.peer_greeting.calls_back
             if calls_back and not one.relayed:
@@ -211,7 +222,8 @@ class Relay:
     async def _pass_to_own_port(self, neighbour: NodeId, remote: _End) -> None:
         async with asyncio.timeout(CALL_BACK_S):
             first = await remote.read()
-        if not first.startswith(_TLS_HANDSHAKE):  # plain HTTP would pass for this node's user
+        # Plain HTTP from the loopback interface would pass for this machine's own user.
+        if not first.startswith(_TLS_HANDSHAKE):
             return
         reader, writer = await asyncio.open_connection(*self.own_address)
         own_end = Address(*writer.get_extra_info("sockname")[:2])
@@ -251,7 +263,7 @@ async def _without_errors(work: Callable[[], Awaitable[None]]) -> None:
         await work()
     except (aiohttp.ClientError, OSError) as error:
         log.debug("a relayed connection has ended: %s", error)
-    except Exception:  # one connection must not end the others
+    except Exception:  # One connection must not end the others.
         log.exception("a relayed connection has failed")
 
 
@@ -276,7 +288,7 @@ def _websocket_end(websocket: WebSocket) -> _End:
 
 
 async def _pipe(one: _End, other: _End) -> None:
-    """Copy in both directions, until one of them ends or both are silent."""
+    """Copy bytes both ways between two streams, until one ends or both stay silent."""
     loop = asyncio.get_running_loop()
 
     async def copy(source: _End, target: _End, limit: asyncio.Timeout) -> None:

@@ -39,13 +39,15 @@ from flamenco_p2p.wire.cluster.peer_protocol import Address, CloseCode, FrameKin
 log = logging.getLogger(__name__)
 
 CONNECT_S: Final = 1.5
-HEARTBEAT_S: Final = 1.5  # at the next check after this time
+HEARTBEAT_S: Final = 1.5  # After this time without sending, the next check sends a heartbeat.
 RTT_INTERVAL_S: Final = 5.0
 PEER_TIMEOUT_S: Final = 5.0
 CHECK_INTERVAL_S: Final = 1.0
 MIN_STABLE_CONNECTION_S: Final = 1.0
 MAX_CONCURRENT_DIALS: Final = 16
-PLAINTEXT_GRACE_S: Final = 3.0  # after the lock, unless an encrypted one replaces them sooner
+# After the farm is locked, unencrypted connections stay this long, unless encrypted ones replace
+# them sooner.
+PLAINTEXT_GRACE_S: Final = 3.0
 
 
 @dataclass(eq=False)
@@ -56,8 +58,9 @@ class Transport:
     membership: MembershipPolicy
     listener: TransportListener
     rng: random.Random
-    applied: Callable[[], int] = lambda: 0  # this node's applied index, for its heartbeats
-    disk_full: Callable[[], bool] = lambda: False  # likewise
+    # Heartbeats report this node's last applied log index, and whether its disk is full.
+    applied: Callable[[], int] = lambda: 0
+    disk_full: Callable[[], bool] = lambda: False
 
     def __post_init__(self) -> None:
         self._targets = DialTargets(self.node, self.rng)
@@ -98,12 +101,18 @@ class Transport:
             connection.enqueue(greeting, droppable=False)
 
     def set_wanted_peers(self, nodes: frozenset[NodeId] | None) -> None:
-        """Stay connected with these nodes, and with those that want it. None: with all."""
+        """Choose the nodes to stay connected with; None means all nodes.
+
+        A connection with any other node stays as long as that node wants it.
+        """
         self._wanted = nodes
         self._wake.set()
 
     def add_address(self, node: NodeId, host: str, port: int, *, heard: bool = False) -> None:
-        """Add an IP address where a node may be. `heard`: it has just announced itself there."""
+        """Add an IP address at which a node may be reached.
+
+        `heard` says that the node has just announced itself there.
+        """
         if not 0 < port < 65536 or (ip := normalize_ip(host)) is None:
             return
         if self._targets.add_address(node, Address(ip, port)):
@@ -116,7 +125,7 @@ class Transport:
                 self._wake.set()
 
     def connect_to(self, host: str, port: int) -> None:
-        """`host` may be a name."""
+        """Dial an address whose node is not known yet. `host` may be a host name."""
         self._targets.add_unidentified(Address(normalize_ip(host) or host, port))
         self._wake.set()
 
@@ -144,14 +153,17 @@ class Transport:
             connection.abort()
 
     def is_peer(self, node: NodeId, address: str) -> bool:
-        """Return whether a node is connected and this IP address is its own, or this machine's."""
+        """Return whether `node` is connected, and a request from this IP address may be from it.
+
+        Relayed requests seem to come from this machine, so its addresses count, too.
+        """
         ends = {one.address.host.partition("%")[0] for one in self.peers.connections_to(node)}
         if not ends or (ip := normalize_ip(address.partition("%")[0])) is None:
             return False
         return ip in ends or parse_ip(ip).is_loopback or self.relay.arrives_from(ip)
 
     def is_called_by(self, node: NodeId, address: str) -> bool:
-        """Return whether a connected node may send from this address; a VPN gives it several."""
+        """Like `is_peer`, but also accept the node's other addresses, such as those in a VPN."""
         told = (one.told_hosts for one in self.peers.connections_to(node))
         return self.is_peer(node, address) or any(address in hosts for hosts in told)
 
@@ -183,7 +195,11 @@ class Transport:
     async def accept(
         self, websocket: WebSocket, remote: str, key: bytes = b"", port: int = 0
     ) -> None:
-        """Serve a WebSocket until it has ended. `key`, `port`: of the peer that has opened it."""
+        """Serve a WebSocket that a peer has opened, until it ends.
+
+        `remote` and `port` are the peer's end of the socket, and `key` is the key that it has
+        proved.
+        """
         if not self._running:
             why = "This node is starting or stopping."
             await close_socket(websocket, (CloseCode.TRY_AGAIN_LATER, why))
@@ -198,7 +214,8 @@ class Transport:
         connection = Connection(websocket, greeting, address, key, dialled=False, relayed=relayed)
         if relayed or greeting.node in self.relay.outside:
             connection.relay_url = url_of(await self.relay.address_of(greeting.node))
-        self._connector.forget(URL(url_of(address)))  # another member may have had it
+        # Forget the key that is cached for this address: another member may have had it.
+        self._connector.forget(URL(url_of(address)))
         await self._serve(connection)
 
     async def _maintain_connections(
@@ -231,12 +248,15 @@ class Transport:
 
     def _check_connection(self, connection: Connection, now_s: float, late_s: float) -> None:
         self._check_key(connection)
-        # Frames that came while this process stood still are unread, so that time is no silence.
+        # Messages that came while this process stood still are unread, so that time does not count
+        # as the peer's silence.
         connection.heard_s += min(late_s, now_s - connection.heard_s)
         if now_s - connection.heard_s > PEER_TIMEOUT_S:
             self._abandon(connection)
         is_stuck = connection.can_dial is False and connection.peer_can_dial is False
-        if is_stuck and not connection.relayed:  # it is older than the firewalls on both ends
+        # Neither end can dial the other, so this connection only survives from before their
+        # firewalls. A relayed connection must replace it.
+        if is_stuck and not connection.relayed:
             self._abandon(connection)
         quiet_s = now_s - max(connection.sent_s, connection.heartbeat_s)
         if quiet_s >= HEARTBEAT_S or now_s - connection.heartbeat_s >= RTT_INTERVAL_S:
@@ -245,7 +265,8 @@ class Transport:
     def _check_own_addresses(self) -> None:
         """End connections from an address that this machine has lost; Linux keeps them open."""
         connections, is_lost_now = self.peers.all_connections(), cache(is_lost)
-        self._connector.cut_from(is_lost_now)  # their peer may have reconnected already
+        # HTTP connections are checked separately, as their peer may have reconnected already.
+        self._connector.cut_from(is_lost_now)
         for lost in filter(is_lost_now, {connection.own_host for connection in connections}):
             self._targets.on_own_address_lost(Address(lost, self.relay.own_address.port))
             for connection in connections:
@@ -253,7 +274,7 @@ class Transport:
                     self._abandon(connection)
 
     def _abandon(self, connection: Connection) -> None:
-        """End a connection that leads nowhere, and the requests that take the same way."""
+        """End a dead connection with a peer, and the HTTP connections to the same address."""
         connection.abort()
         self._connector.cut(URL(connection.url))
 
@@ -264,7 +285,8 @@ class Transport:
         )  # fmt: skip
 
     def _gossip_new_addresses(self) -> None:
-        # An address that has proved wrong meanwhile would go round for ever.
+        # An address that has proved wrong meanwhile is left out, or nodes would pass it on for
+        # ever.
         new = self._new_addresses.values()
         known = tuple(n for n in new if self._targets.has(n.node, Address(n.host, n.port)))
         self._new_addresses.clear()
@@ -291,14 +313,17 @@ class Transport:
 
     def _should_dial(self, node: NodeId) -> bool:
         if node in self.relay.outside and not self.relay.is_outside:
-            return False  # it dials
+            return False  # A node outside the farm's network cannot be dialled; it dials itself.
         # This node's id at an unknown address may be a node with a copy of its data folder.
         if node == self.node or node not in self.peers:
             return node == self.node or self.is_wanted(node)
         return not any(all(self._rank(one)) for one in self.peers.connections_to(node))
 
     def _rank(self, connection: Connection) -> tuple[bool, bool]:
-        """Return whether it is as safe as the farm needs, and near. Better ones replace others."""
+        """Return a connection's rank: whether it is encrypted if need be, and whether it is near.
+
+        A near connection uses no VPN or relay. A higher rank replaces a lower one.
+        """
         return self._is_safe(connection), self.peers.is_near(connection)
 
     def _is_safe(self, connection: Connection) -> bool:
@@ -306,11 +331,12 @@ class Transport:
 
     async def _dial(self, session: aiohttp.ClientSession, target: DialTarget) -> None:
         connected, present = None, self.peers.connections_to(target.node) if target.node else []
-        if nearer := any(map(self._is_safe, present)):  # the peer may close the new one at once
+        # The peer may close the new connection at once, so pause even after a success.
+        if nearer := any(map(self._is_safe, present)):
             target.due_s = clock.steady_s() + NORMAL_RETRY_S
         try:
             connected = await self.dialler.dial(session, target, nearer=nearer)
-        except Exception:  # one peer must not end the connections to all others
+        except Exception:  # One peer must not end the connections to all others.
             log.exception("dialling %s failed", target.likeliest_first())
             self._targets.on_failed(target, clock.steady_s())
         finally:
@@ -322,31 +348,33 @@ class Transport:
 
     async def _serve(self, connection: Connection) -> None:
         node, peer_greeting, address = connection.node, connection.peer_greeting, connection.address
-        if not self._running:  # stopped during the handshake
+        if not self._running:  # The transport was stopped during the handshake.
             connection.close(CloseCode.GOING_AWAY)
             await connection.close_socket()
             return
         try:
             self.peers.add(connection)
-            self._check_key(connection)  # it may have been removed during the handshake
+            self._check_key(connection)  # The peer may have been removed during the handshake.
             for other in self.peers.connections_to(node):
                 if self._rank(other) < self._rank(connection):
                     other.close(CloseCode.DUPLICATE_CONNECTION)
-            # The first greeting may be outdated, or have left out what is not for strangers.
+            # Greet again: the first greeting may be outdated, or lack what strangers are not told.
             connection.enqueue(protocol.encode_greeting(self.admission.greeting()), droppable=False)
             if self._told_neighbours:
                 connection.enqueue(
                     protocol.encode_neighbours(self._told_neighbours), droppable=False
                 )
-            if peer_greeting.temporary:  # it dials those that it needs
+            # A temporary node dials the nodes that it needs, so its address is not passed on.
+            if peer_greeting.temporary:
                 self._new_addresses.pop(node, None)
-            elif address.port:  # others that are connected may not know it yet
+            elif address.port:  # Other peers may not know this node's address yet.
                 self._new_addresses[node] = protocol.KnownNode(node, *address)
-            self._wake.set()  # it is checked from now on
+            # Wake the loop that checks connections, as it may sleep without a limit.
+            self._wake.set()
             self._on_gossip(peer_greeting, peer_greeting.gossip)
             async with background(self._reachability.watch(connection)):
                 await connection.run(self._on_frame)
-        except Exception:  # one peer must not end the connections to all others
+        except Exception:  # One peer must not end the connections to all others.
             log.exception("the connection to %s failed", peer_greeting.name)
         finally:
             self._on_disconnected(connection)
@@ -388,7 +416,7 @@ class Transport:
             case FrameKind.GREETING:
                 self._on_greeting(connection, protocol.decode_greeting(data))
             case _:
-                pass  # from a newer version
+                pass  # Unknown kinds of messages come from a newer version.
         self.peers.close_surplus(connection)
 
     def _on_greeting(self, connection: Connection, greeting: Greeting | None) -> None:
@@ -407,6 +435,8 @@ class Transport:
 
     def _on_gossip(self, sender: Greeting, known: tuple[protocol.KnownNode, ...]) -> None:
         if sender.temporary and len(self.peers.nodes()) > 1:
-            return  # it would spread the addresses of its neighbours, which are soon gone
+            # A temporary node would spread the addresses of other temporary nodes, which are soon
+            # gone.
+            return
         for each in known:
             self.add_address(each.node, each.host, each.port)

@@ -1,4 +1,4 @@
-"""Follow this machine's networks, and tell whether an address lies beyond a foreign one."""
+"""Follow this machine's networks, and tell whether an address is reached by an untrusted one."""
 
 from __future__ import annotations
 
@@ -24,12 +24,17 @@ from flamenco_p2p.system.networks import NearbyNetworks, own_end_towards
 log = logging.getLogger(__name__)
 
 MAX_MET: Final = 4096
-FRESH_S: Final = 1.0  # no machine enters another network faster
-ASLEEP_AFTER_MS: Final = 30_000  # without a look; a running node looks every ten seconds
+FRESH_S: Final = 1.0  # No machine moves to another network in less time.
+# A running node reads its networks every ten seconds, so a gap this long means that it has slept.
+ASLEEP_AFTER_MS: Final = 30_000
 
 
 class Answer(NamedTuple):
-    """A member at `host` is connected with this machine's address `own_host`."""
+    """Evidence that a member at the IP address `host` is connected with this machine.
+
+    `own_host` is this machine's end of the connection, and `heard_s` when the member was last
+    heard.
+    """
 
     own_host: str
     host: str
@@ -38,17 +43,21 @@ class Answer(NamedTuple):
 
 @dataclass
 class _Stay:
-    """This machine has been on a link since `since_s`, and a person may have trusted it then."""
+    """This machine's present stay on one network, which began at `since_s`.
+
+    `is_vouched_for` is true if the network was given trust during this stay.
+    """
 
     since_s: float
     is_vouched_for: bool = False
 
 
 class TrustedNetworks:
-    """A node trusts the networks in its farm's tables, and those of its own first start.
+    """Decides which of this machine's networks are trusted, so that an open farm is open there.
 
-    People can withdraw the trust in both. The node lists its own addresses that are safe, so an
-    address that it has only just got is foreign.
+    A node trusts the networks in its farm's tables, and those of its own first start. People can
+    withdraw the trust in both. The node lists its own addresses that are safe, so an address that
+    it has only just got is foreign.
     """
 
     def __init__(
@@ -58,15 +67,16 @@ class TrustedNetworks:
         self._own = OwnTrust(folder)
         self._answers = answers
         self.nearby = NearbyNetworks(())
-        self.foreign: tuple[NearbyNetwork, ...] = ()  # without VPNs
+        self.foreign: tuple[NearbyNetwork, ...] = ()  # The untrusted networks, except for VPNs.
         self.of_farm = frozenset[str]()
         self._distrusted = frozenset[str]()
         self._hosting = rules.Hosting()
         self._safe_addresses = frozenset[str]()
         self._stays: dict[rules.Link, _Stay] = {}
-        self._is_trusted: dict[str, bool] = {}  # by the network ids of the present links
-        self._own_ends: dict[str, str] = {}  # of the routes to hosts, since the last look
-        self._met: set[str] = set()  # the hosts since the last change
+        self._is_trusted: dict[str, bool] = {}  # The keys are the ids of the present networks.
+        # Caches, for each remote host, the local address at which its route begins.
+        self._own_ends: dict[str, str] = {}
+        self._met: set[str] = set()  # The hosts that were met since the networks last changed.
         self._looked_s = -math.inf
         self._looked_ms = 0
         self._looking = asyncio.Lock()
@@ -81,20 +91,29 @@ class TrustedNetworks:
         self._listeners.append(listener)
 
     async def load(self, *, is_new: bool, answered_at: Iterable[str]) -> None:
-        """Take the first look. `is_new`: this node has never run before."""
+        """Load the stored trust, and read this machine's networks for the first time.
+
+        `is_new` says that this node has never run before. `answered_at` has the IP addresses at
+        which members have answered so far.
+        """
         self._hosting = await asyncio.to_thread(_find_hosting, self._config)
         await self._own.load(answered_at)
         self._looked_s, self._looked_ms = clock.steady_s(), clock.now_ms()
         nearby = await asyncio.to_thread(networks.find_nearby_networks)
         for link in nearby.links():
-            if not link.interface.is_link_local_ipv6:  # at a login, DHCP may still be under way
+            # Networks of the start need no time to settle, except for a link-local one: at a login,
+            # DHCP may still be under way there.
+            if not link.interface.is_link_local_ipv6:
                 self._stays[link] = _Stay(-math.inf)
         if self._own.network_ids is None and is_new:
             self._trust_unasked(nearby.card_links())
         await self._take_in(nearby)
 
     async def trust_for_new_farm(self) -> frozenset[str]:
-        """Trust the present networks, which may have come since the start; return them."""
+        """Trust the networks on which this machine is now, and return their ids.
+
+        They are read again, as some may have come up since the node's start.
+        """
         await self.look()
         self._trust_unasked(self.nearby.card_links())
         await self._take_in(self.nearby)
@@ -106,7 +125,11 @@ class TrustedNetworks:
             self._stays.setdefault(link, _Stay(self._looked_s)).is_vouched_for = True
 
     def _keep_trust_of_desktop(self, nearby: NearbyNetworks) -> None:
-        """A desktop is updated where it is used. At a login, its network may come a bit later."""
+        """Trust the first networks that a desktop sees after an update from an older version.
+
+        Unlike a laptop, a desktop is updated where it is used. At a login, its network may come up
+        a little after the node's start.
+        """
         links = [link for link in nearby.card_links() if link.network_id != DIRECT_LINK]
         if self._own.network_ids is None and links and not self._hosting.has_battery:
             self._report_kept(links)
@@ -143,7 +166,8 @@ class TrustedNetworks:
         chosen = frozenset(network_ids)
         for link, stay in self._stays.items():
             stay.is_vouched_for |= link.network_id in chosen
-        self._own.withdraw(chosen & self.of_farm)  # the person need not be asked about them again
+        # A person has now chosen these networks, so they no longer count as trusted unasked.
+        self._own.withdraw(chosen & self.of_farm)
         self.update()
 
     def trusts(self, network_id: str | None) -> bool:
@@ -154,9 +178,10 @@ class TrustedNetworks:
         return self.of_farm.union(self._own.network_ids or ())
 
     def trusted_unasked(self, *, is_unused: bool) -> tuple[NearbyNetwork, ...]:
-        """Return the present networks that this node has trusted by itself, and could close.
+        """Return the present networks that this node has trusted by itself, to ask a person.
 
-        Once the farm is in use, only a laptop without another member may be in a café.
+        A network on which another member answers is left out. Once the farm is in use, only a
+        laptop asks, as only it may be in a café.
         """
         if not (is_unused or self._hosting.has_battery):
             return ()
@@ -169,7 +194,7 @@ class TrustedNetworks:
         )
 
     def is_safe(self, own_address: str) -> bool:
-        """Return whether this machine has an address on a trusted network."""
+        """Return whether an IP address of this machine is on a trusted network."""
         return own_address in self._safe_addresses
 
     def is_foreign(self, host: str) -> bool:
@@ -183,16 +208,22 @@ class TrustedNetworks:
         return may_close and not self.is_safe(own_end)
 
     def is_in_vpn(self, host: str) -> bool:
-        """Return whether an IP address is in a VPN; that may also carry all public traffic."""
+        """Return whether an IP address lies inside a VPN.
+
+        The route alone does not tell, as a VPN may also carry all traffic to the internet.
+        """
         is_inside = private_network_of(host) or self.nearby.network_id_for(host)
         return bool(is_inside) and self.own_end_towards(host) in self.nearby.tunnels
 
     def may_be_guest(self, host: str) -> bool:
-        """Return whether an allowed address proves nothing: a hotel may use the studio's range."""
+        """Return whether `host` may be a stranger even if the settings allow its address.
+
+        A laptop may be in a hotel that uses the same range of addresses as the studio.
+        """
         return self._hosting.has_battery and self.own_end_towards(host) not in self.nearby.tunnels
 
     def own_end_towards(self, host: str) -> str:
-        """Return this machine's end of the route to an IP address, as of the last look."""
+        """Return the local address at which the route to `host` begins; cached until `update`."""
         if host not in self._own_ends:
             self._own_ends[host] = own_end_towards(host)
         return self._own_ends[host]
@@ -201,14 +232,17 @@ class TrustedNetworks:
         """Make sure that `is_foreign` is up to date for a new connection."""
         if not self._hosting.closes_vpns or host in ("127.0.0.1", "::1"):
             return
-        # For a server, only a VPN matters, which may be new.
+        # A server never changes its network, so it only needs to look for a new VPN.
         if self._hosting.may_travel or not self.nearby.is_on_card(own_end_towards(host)):
             await self.look(FRESH_S if host in self._met else 0.0)
             if len(self._met) < MAX_MET:
                 self._met.add(host)
 
     async def look(self, max_age_s: float = 0.0) -> None:
-        """Read the networks again, unless the last look is recent. Callers share one look."""
+        """Read the networks again, unless they were read within `max_age_s`.
+
+        Callers that wait at the same time share one reading.
+        """
         wanted_s = clock.steady_s() - max_age_s
         if self._looked_s > wanted_s:
             return
@@ -222,7 +256,10 @@ class TrustedNetworks:
                 await self._take_in(nearby)
 
     def _end_doubtful_stays(self) -> None:
-        """A machine that has slept may have woken in another network that looks the same."""
+        """After a sleep, forget the stays on networks that only their addresses identify.
+
+        The machine may have woken in another network that looks the same.
+        """
         last_ms, self._looked_ms = self._looked_ms, clock.now_ms()
         if self._looked_ms - last_ms > ASLEEP_AFTER_MS:
             self._stays = {link: one for link, one in self._stays.items() if not link.is_ambiguous}
@@ -233,13 +270,16 @@ class TrustedNetworks:
         await self._own.save()
 
     def update(self, nearby: NearbyNetworks | None = None) -> None:
-        """Judge the networks again: after a look, or when a member has come or gone."""
+        """Decide again which networks are trusted, and tell the listeners of any change.
+
+        This is needed after the networks were read, and when a member has come or gone.
+        """
         before = self.nearby, self._safe_addresses, self.foreign
         self.nearby = nearby = nearby or self.nearby
         stays = self._stays
         self._stays = {link: stays.get(link) or _Stay(self._looked_s) for link in nearby.links()}
         self._is_trusted, answers = {}, self._answers()
-        for link in self._stays:  # two cards in one network share their network id
+        for link in self._stays:  # Two cards in one network have the same network id.
             is_trusted = self._judge(link, answers) or self._is_trusted.get(link.network_id, False)
             self._is_trusted[link.network_id] = is_trusted
         safe, foreign = set[str](), list[NearbyNetwork]()
@@ -260,12 +300,17 @@ class TrustedNetworks:
         stay, members = self._stays[link], self._members_on(link, answers)
         for host in members:
             self._keep_trust_after_answer(link, host)
-            stay.is_vouched_for = False  # the member's silence will show that the stay has ended
+            # From now on the member confirms the network: if it falls silent, this machine may have
+            # left.
+            stay.is_vouched_for = False
         is_confirmed = bool(members) or stay.is_vouched_for or not self._hosting.may_travel
         return rules.is_trusted(link, self._chosen(), self._distrusted, is_confirmed=is_confirmed)
 
     def _members_on(self, link: rules.Link, answers: Iterable[Answer]) -> list[str]:
-        """For some seconds, the connections of the network before still seem to work."""
+        """Return the addresses of the members that were heard on a network during this stay.
+
+        Earlier signs do not count, as connections of the previous network seem alive for a while.
+        """
         since_s = self._stays[link].since_s if link in self._stays else math.inf
         return [
             one.host
@@ -285,7 +330,7 @@ def _shown(link: rules.Link) -> NearbyNetwork:
 
 
 def _find_hosting(config: Config) -> rules.Hosting:
-    """Return how this node runs. Blocks."""
+    """Find out how this node runs: on a laptop, as a service, or in a container. Blocks."""
     at_boot = hosting.is_system_service()
     if not at_boot and not config.started_by_hand:
         from flamenco_p2p.autostart import switch

@@ -1,4 +1,4 @@
-"""Space on the disk for the time when everything else is full.
+"""Reserve some disk space for the time when the disk is full.
 
 Whatever fills a disk, people must still be able to stop and delete jobs. So a file keeps some
 space, and gives way to the farm's tables when they need it.
@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import Final
 
 NAME: Final = "reserve"
-SIZE_BYTES: Final = 16 * 1024**2  # for tens of thousands of changes
-START_BYTES: Final = 1024**2  # for the small files that a node writes when it starts
-_SHARE: Final = 16  # the reserve takes at most this part of the free space: disks may be small
+SIZE_BYTES: Final = 16 * 1024**2  # This is enough for tens of thousands of changes.
+START_BYTES: Final = 1024**2  # A node needs this much for the small files of its start.
+_SHARE: Final = 16  # The reserve takes at most 1/16 of the free space, as disks may be small.
 
 
 class DiskReserve:
@@ -27,7 +27,7 @@ class DiskReserve:
         self.is_released = False
 
     def fill(self) -> bool:
-        """Keep space free from now on; return whether there is enough for that."""
+        """Create or enlarge the reserve file; return whether the disk had enough space."""
         size = min(SIZE_BYTES, shutil.disk_usage(self._path.parent).free // _SHARE)
         if size < self._size // 2:
             return False
@@ -47,7 +47,7 @@ class DiskReserve:
                 os.truncate(self._path, max(0, self._path.stat().st_size - START_BYTES))
 
     def release(self) -> bool:
-        """Give the space to the tables; return whether there was any."""
+        """Delete the reserve file, so the tables get its space; return whether any was freed."""
         self.is_released = True
         with suppress(OSError):
             size = self._path.stat().st_size
@@ -57,7 +57,7 @@ class DiskReserve:
 
 
 def _allocate(path: Path, size: int) -> None:
-    """Create a file that really takes up its size, or enlarge one of an earlier run."""
+    """Create or enlarge a file so that it really occupies `size` bytes of the disk."""
     with path.open("ab") as file:
         missing = size - file.tell()
         if missing > 0 and hasattr(os, "posix_fallocate"):

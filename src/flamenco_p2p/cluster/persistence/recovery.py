@@ -1,13 +1,13 @@
-"""Opening this node's two databases, whatever state the last run left them in.
+"""Open this node's two databases, whatever state the last run left them in.
 
 A damaged file is never repaired and used under the same name. It goes to quarantine, and the node
 goes on with the other database or with a snapshot of the tables. Without its log the node goes on
 as a new member, because it may have forgotten its votes. Readable entries of the damaged log that
 the tables lack go into the new log.
 
-A damaged value in an intact page shows only when it is read, as an invalid row. The tables are
-rebuilt then, if their content is elsewhere, too. This is done only once for each such row, because
-the program may be at fault.
+A damaged value in an intact page shows only when it is read, as an invalid row. The tables are then
+rebuilt, if a snapshot, the log or another node has their content. This is done only once for each
+such row, because the program may be at fault.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ SNAPSHOT_FOLDER = "snapshots"
 REPLAY_BATCH_BYTES = 4 * 1024 * 1024
 REBUILT_MARK = "built-anew-for"
 LEFT_FARM_MARK = "left-the-farm"
-INCONSISTENT_MARK = "differs-from-the-farm"  # written by version 0.1.0
+INCONSISTENT_MARK = "differs-from-the-farm"  # Only version 0.1.0 wrote this file.
 
 NOTICE_FILE: Final = "data-was-lost.txt"
 POLL_S = 2.0
@@ -55,14 +55,14 @@ POLL_S = 2.0
 class RecoveredState(InitialState, frozen=True, kw_only=True):
     files: tuple[RaftLog, FarmState]
     last_hlc: int
-    from_snapshot_only: bool  # neither database was readable
+    from_snapshot_only: bool  # True if neither database was readable.
 
 
 def mark_untrusted(folder: Path, error: Exception | None = None) -> bool:
     """Make the next start check the databases first; return whether that can help.
 
-    `error`: the cause. It cannot help if the last start has already rebuilt the tables because of
-    the same invalid row. Blocks; raises `OSError`.
+    `error` is the cause of the distrust. A check cannot help if the last start has already rebuilt
+    the tables because of the same invalid row. Blocks; raises `OSError`.
     """
     row_error = ascii(error) if error is not None and database.is_invalid_row(error) else ""
     if row_error and row_error == _read_mark(folder / REBUILT_MARK):
@@ -78,9 +78,10 @@ def _read_mark(mark: Path) -> str | None:
 
 
 def open_databases(folder: Path, member_id: MemberId) -> RecoveredState:
-    """Open both databases. Blocks. `member_id`: this node's, if it must enter as a new member.
+    """Open the log and the tables, and recover them if they are damaged. Blocks.
 
-    Raises `sqlite3.Error` or `OSError` if the disk fails, and `ProgramTooOld` for files of a newer
+    `member_id` is the id that this node takes if it must enter consensus as a new member. Raises
+    `sqlite3.Error` or `OSError` if the disk fails, and `ProgramTooOld` for files of a newer
     program.
     """
     for mark in (LEFT_FARM_MARK, INCONSISTENT_MARK):
@@ -101,7 +102,7 @@ def open_databases(folder: Path, member_id: MemberId) -> RecoveredState:
         opened = _open_databases(folder, member_id, distrust_reason)
     except sqlite3.DatabaseError as error:
         damage = database.require_damage(error)
-    if opened is None:  # outside `except`, as the error keeps the file open
+    if opened is None:  # This runs outside `except`, as the exception keeps the file open.
         # The damage showed only on use, and the error does not say where it is.
         moved = [_quarantine_if_damaged(folder / name) for name in (RAFT_DB, FARM_DB)]
         opened = _open_databases(folder, member_id, distrust_reason if any(moved) else damage)
@@ -137,7 +138,11 @@ def _quarantined(folder: Path) -> set[str]:
 def _open_databases(
     folder: Path, member_id: MemberId, distrust_reason: str | None
 ) -> RecoveredState:
-    """Check both first unless `distrust_reason` is None; a text says why a row is invalid."""
+    """Open the log and the tables, and make them agree.
+
+    Unless `distrust_reason` is None, the log is verified, and the node enters as a new member. A
+    reason that is not empty describes an invalid row, and has the tables rebuilt if possible.
+    """
     with ExitStack() as stack:
         raft_log, damaged_log = _open_log(folder)
         stack.enter_context(closing(raft_log))
@@ -176,11 +181,12 @@ def _open_databases(
             distrust_reason is not None
             or node_id_of(loaded.hard.member_id) != node_id_of(member_id)
         ):
-            # It is unknown which votes became durable, or they are another node's (the folder was
-            # copied). The log is kept: its entries are sent before they are replaced.
+            # The node takes a new member id: it is unknown which votes became durable, or they are
+            # another node's (the folder was copied). The log is kept, so that its entries can be
+            # sent to the other nodes before they are replaced.
             raft_log.save([Persist(0, HardState(loaded.hard.lineage, member_id, 0), None, ())])
             loaded = raft_log.load(state.applied_index)
-        state.identity()  # damage in these rows must show now, while it can be repaired
+        state.identity()  # Damage in these rows must show now, while it can be repaired.
         stack.pop_all()
     return RecoveredState(
         files=(raft_log, state), hard_state=loaded.hard, snapshot=state.base,
@@ -190,7 +196,7 @@ def _open_databases(
 
 
 def _open_log(folder: Path) -> tuple[RaftLog, Path | None]:
-    """Return the log, and the path of a damaged one in quarantine, if there was one."""
+    """Open the log; also return the path of the old log if it was damaged and moved aside."""
     path = folder / RAFT_DB
     try:
         return RaftLog(path), None
@@ -226,8 +232,8 @@ def _quarantine_if_damaged(path: Path) -> bool:
 def _is_rebuildable(state: FarmState, raft_log: RaftLog, folder: Path, member_id: MemberId) -> bool:
     """Return whether the content of the tables is available elsewhere, here or on other nodes.
 
-    Other nodes count only if the tables are damaged. If the program is at fault, it is the same
-    there.
+    Other nodes count only if the file itself is damaged. If the program is at fault, their rows are
+    just as invalid.
     """
     try:
         _verify_log(raft_log, folder)
@@ -281,7 +287,7 @@ def _restore_from_snapshot(folder: Path, raft_log: RaftLog, state: FarmState) ->
     disk.copy(snapshot.path, folder / INCOMING)
     disk.flush(folder / INCOMING)
     for side in disk.sqlite_side_files(path):
-        side.unlink()  # must not be used with the snapshot
+        side.unlink()  # A write-ahead log of the old file must not be applied to the snapshot.
     disk.rename_durably(folder / INCOMING, path)
     log.warning("the tables are restored from the snapshot at entry %d", snapshot.base.index)
     return FarmState(path)
@@ -292,9 +298,9 @@ def rebuild_tables(
 ) -> FarmState:
     """Rebuild damaged tables up to an index, from a snapshot and the log.
 
-    `received`: a snapshot of another node to begin with, because the rows here are wrong, and so
-    may be the own snapshots. Nobody may have the tables open; the damaged ones go to quarantine.
-    Raises `DamagedDatabase`, before any change, if snapshot and log are not enough, and
+    If the rows here are wrong, this node's snapshots may be wrong too; `received` is then a
+    snapshot of another node to begin with. Nobody may have the tables open; the damaged ones go to
+    quarantine. Raises `DamagedDatabase`, before any change, if snapshot and log are not enough, and
     `DamagedLog` if the log is damaged, too.
     """
     if received is not None:
@@ -317,9 +323,10 @@ def rebuild_tables(
 
 
 def _adopt(received: Path, folder: Path, raft_log: RaftLog) -> None:
-    """Make a snapshot of another node the only one here.
+    """Replace all snapshots of this node by one that was received from another node.
 
-    Raises `DamagedDatabase`, before any change, if it is gone or the log does not continue it.
+    Raises `DamagedDatabase`, before any change, if the file is gone or the log does not continue
+    it.
     """
     if not received.exists():
         raise DamagedDatabase("another download has replaced the received snapshot")
@@ -350,7 +357,10 @@ def _recover_as_new_member(
 
 
 def write_data_loss_notice(folder: Path, newest_ms: int) -> None:
-    """Note that both databases were lost. `newest_ms`: of the last readable change, or 0."""
+    """Write the notice that tells people that both databases were lost.
+
+    `newest_ms` is the time of the last change that was still readable, or 0 if nothing was.
+    """
     if newest_ms:
         details = (
             "This machine has restored the farm from what was still readable, as it was on "
@@ -374,10 +384,10 @@ def write_data_loss_notice(folder: Path, newest_ms: int) -> None:
 
 
 class DataLossNotice:
-    """The notice that a damaged disk has destroyed data. `problem`: its text, or "".
+    """The notice that a damaged disk has destroyed data.
 
-    It is a text file beside the databases. It stays until a person deletes it, the damaged files
-    are deleted, or another machine has given this one the farm's data.
+    It is a text file beside the databases; `problem` has its text, or is empty. It stays until a
+    person deletes it, the damaged files are deleted, or another machine has sent the farm's data.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -401,7 +411,7 @@ class DataLossNotice:
             await asyncio.to_thread(self.load)
 
     def resolve(self) -> None:
-        """Delete the notice soon, because another machine gives this one the farm's data."""
+        """Delete the notice soon, because another machine is sending the farm's data."""
         self._is_resolved = True
 
 

@@ -70,29 +70,31 @@ def disk_full(
 
 @dataclass(eq=False)
 class DatabaseWriter:
-    """Owns `raft.db` and `farm.db` in a folder."""
+    """Writes the log (`raft.db`) and the tables (`farm.db`), in a thread of its own."""
 
     folder: Path
     reader_lock: ReaderLock
-    report: Callable[[WriteResult], None]  # called in the writing thread
-    close_readers: Callable[[], None]  # called while nobody reads
+    report: Callable[[WriteResult], None]  # This is called in the writing thread.
+    close_readers: Callable[[], None]  # This is only called while no thread reads.
 
     def __post_init__(self) -> None:
         self._queue = WriterQueue()
         self.put, self.halt = self._queue.put, self._queue.halt
         self._thread = threading.Thread(target=self._run, name="farm-writer")
-        self._new_entries = self._new_bytes = 0  # since the last checkpoint
+        self._new_entries = self._new_bytes = 0  # Both count from the last checkpoint.
         self.compaction = LogCompaction()
         self._fsyncs: deque[float] = deque(maxlen=FSYNC_SAMPLES)
         self._spool = RowSpool(self.folder)
-        self._record: tuple[str, ...] = ()  # of this node, in the tables of the spooled rows
+        # This node's admissions and the unlocks in the spooled rows' tables, which are sent with
+        # the rows.
+        self._record: tuple[str, ...] = ()
         self._state_hasher = StateHasher(
             self.folder / FARM_DB,
             self.reader_lock,
             lambda index, hash_: self.report(WriteResult(state_hash=(index, hash_))),
         )
         self._is_open = False
-        self.level = 0  # of the tables; the event loop reads it
+        self.level = 0  # The version of the tables; the event loop reads it.
         self.reserve = DiskReserve(self.folder)
 
     def open(self, member_id: MemberId) -> recovery.RecoveredState:
@@ -144,7 +146,7 @@ class DatabaseWriter:
             except errors.FarmError as error:
                 self.report(WriteResult(error=error))
                 return
-            except Exception as error:  # whatever it is, those who wait need an answer
+            except Exception as error:  # Whatever the error is, waiting proposals need an answer.
                 log.critical("a request failed; the writer has stopped", exc_info=error)
                 self._mark_untrusted(error)
                 cause = errors.name_error(error)
@@ -192,13 +194,15 @@ class DatabaseWriter:
         try:
             return self._apply(entries)
         except sqlite3.DatabaseError as error:
-            damage = require_damage(error)  # the error itself would keep the file open
+            # Only the text is kept, as the exception would keep the file open.
+            damage = require_damage(error)
         self._rebuild(before, damage)
         return self._apply(entries)
 
     def _apply(self, entries: list[Entry]) -> WriteResult:
         result = WriteResult(applied=entries)
-        while True:  # `apply` pauses where a hash is requested, and skips what it has applied
+        # `apply` stops where a hash is requested, and skips entries that it has applied.
+        while True:
             outcomes, events = self._retry_while_full(lambda: self._state.apply(entries))
             result.outcomes |= outcomes
             result.events += events
@@ -211,7 +215,7 @@ class DatabaseWriter:
     def _handle_rebuild(self, request: RebuildTables) -> WriteResult:
         try:
             self._rebuild(self._state.applied_index, request.damage, request.received)
-        except DamagedDatabase:  # nothing to rebuild them from; they are unchanged
+        except DamagedDatabase:  # Snapshot and log are not enough; the tables are unchanged.
             request.done.set_result(False)
         except BaseException:
             request.done.set_result(False)
@@ -319,7 +323,10 @@ class DatabaseWriter:
 
 
 class RebuildTables(Struct, frozen=True):
-    """See `recovery.rebuild_tables`. `done`: whether it was possible."""
+    """A request to rebuild damaged tables with `recovery.rebuild_tables`.
+
+    The future `done` tells whether the rebuild was possible.
+    """
 
     damage: str
     received: Path | None = None
@@ -330,7 +337,11 @@ WriterRequest = e.Persist | e.InstallSnapshot | e.Apply | e.ReadLog | e.ReadRows
 
 
 class WriteResult(Struct):
-    """`outcomes`: of applied decisions, by index. `state_hash`: an index, and its rows' hash."""
+    """What the writing thread reports to the event loop.
+
+    `outcomes` has the results of the applied decisions, by log index. `state_hash` is a log index
+    and the hash of all rows at that index.
+    """
 
     answers: list[WriterAnswer] = []
     applied: Sequence[Entry] = ()
@@ -345,13 +356,16 @@ class WriteResult(Struct):
 
 
 class WriterQueue:
-    """While one group is written the next gathers, so a slow disk only makes groups larger."""
+    """The requests that wait for the writing thread, which takes them in groups.
+
+    While one group is written, the next gathers, so a slow disk only makes the groups larger.
+    """
 
     def __init__(self) -> None:
         self._waiting: deque[WriterRequest] = deque()
         self._wake = threading.Condition()
         self._stopping = False
-        self.halted = False  # no request is done any more
+        self.halted = False  # Once this is true, waiting requests are dropped.
 
     def put(self, request: WriterRequest) -> None:
         with self._wake:
@@ -359,37 +373,43 @@ class WriterQueue:
             self._wake.notify()
 
     def stop(self) -> None:
-        """End after the waiting requests are done."""
+        """Let the writing thread end once the waiting requests are done."""
         with self._wake:
             self._stopping = True
             self._wake.notify()
 
     def halt(self) -> None:
-        """End at once, because the files contradict what others have committed."""
+        """End the writing thread at once, as the files contradict what other nodes committed."""
         with self._wake:
             self.halted = True
             self._wake.notify()
 
     def wait_for_stop(self, pause_s: float) -> bool:
-        """Wait; return whether the queue is ending, so that a retry makes no sense."""
+        """Pause before a retry; return whether the queue is ending, which makes a retry useless."""
         with self._wake:
             self._wake.wait(pause_s)
             return self._stopping or self.halted
 
     def has_new_row_transfer(self) -> bool:
-        """Return whether a new row transfer is requested, which replaces the present one."""
+        """Return whether a request waits that begins a new transfer of rows to another node.
+
+        Such a transfer replaces the present one.
+        """
         with self._wake:
             return any(isinstance(o, e.ReadRows) and o.number == 0 for o in self._waiting)
 
     def next_group(self) -> list[WriterRequest]:
-        """Wait; return requests of one kind that can be done together; empty at the end."""
+        """Wait for requests, and return a group that can be done together.
+
+        An empty list tells the writing thread to end.
+        """
         with self._wake:
             self._wake.wait_for(lambda: self._waiting or self._stopping or self.halted)
             return [] if self.halted or not self._waiting else self._take_group()
 
     def _take_group(self) -> list[WriterRequest]:
-        # Persist goes before Apply, because other nodes wait for it. Requests that change both
-        # databases keep their place.
+        # Log writes (Persist) overtake Apply, because other nodes wait for them. Requests that use
+        # both databases keep their place.
         if not isinstance(self._waiting[0], e.Persist | e.Apply):
             return [self._waiting.popleft()]
         movable: list[WriterRequest] = []
@@ -404,10 +424,13 @@ class WriterQueue:
 
 
 class LogCompaction:
-    """The event loop sets the attributes; the writing thread calls the methods."""
+    """Decides when a snapshot is due, and which log entries can be deleted.
+
+    The event loop sets the attributes; the writing thread calls the methods.
+    """
 
     newest_snapshot: SnapshotMetadata | None = None
-    keep_from = 0  # the first index that members still need; 0: none
+    keep_from = 0  # The first log index that members still need, or 0 if they need nothing.
 
     def is_snapshot_due(self, raft_log: RaftLog, state: FarmState) -> bool:
         new = raft_log.last - max(self._snapshot_index(state), raft_log.first)
@@ -416,14 +439,20 @@ class LogCompaction:
         )
 
     def compact(self, raft_log: RaftLog, state: FarmState, durable: int) -> int:
-        """Delete entries that the newest snapshot has; slow members keep them for a while."""
+        """Delete the log entries that the newest snapshot covers.
+
+        Entries that slow members still need are kept, until the log grows too large.
+        """
         before = min(durable, self._snapshot_index(state))
         if self.keep_from and raft_log.size_bytes < MAX_LOG_FOR_SLOW_MEMBERS_BYTES:
             before = min(before, self.keep_from)
         return raft_log.compact(before)
 
     def _snapshot_index(self, state: FarmState) -> int:
-        """0 for another generation's snapshot, which may be reported after new tables came."""
+        """Return the index of the newest snapshot, or 0 if it does not fit the present tables.
+
+        A snapshot of another generation may still be reported after the tables were replaced.
+        """
         newest = self.newest_snapshot
         return newest.index if newest and is_in_lineage(newest, state.base.lineage) else 0
 
@@ -431,15 +460,15 @@ class LogCompaction:
 class RowSpool:
     """Rows for another generation, in a temporary file while they are sent. All methods block.
 
-    They are collected at once, because the transaction that shows uncommitted entries must not stay
-    open for as long as the other side takes.
+    The rows are collected in one go, because the transaction that shows uncommitted entries must
+    not stay open for as long as the receiver takes.
     """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._transfer: int | None = None
         self._file: IO[bytes] | None = None
-        self._offsets: list[int] = []  # where each chunk begins, and where the last one ends
+        self._offsets: list[int] = []  # Where each chunk begins, and where the last one ends.
 
     def fill(self, transfer: int, db: sqlite3.Connection, known_index: int) -> None:
         """Collect the rows changed after `known_index`; forget those of an earlier transfer."""
@@ -457,7 +486,7 @@ class RowSpool:
         if self._file is None or transfer != self._transfer or number >= max(1, count):
             return None
         if not count:
-            return b"", True  # no rows: one empty chunk
+            return b"", True  # A transfer without rows consists of one empty chunk.
         start = self._file.seek(self._offsets[number])
         return self._file.read(self._offsets[number + 1] - start), number == count - 1
 

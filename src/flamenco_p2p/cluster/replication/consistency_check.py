@@ -2,9 +2,9 @@
 
 Rows differ after a memory or disk fault, or because of a bug, and nobody notices until such a node
 manages the farm. So each voter sends the manager a hash of its rows at the same log entry. The most
-frequent hash is right; without one, the manager's. If the manager's own rows are wrong, it steps
-aside without announcing a hash. Otherwise the farm agrees on the hash, and every member compares.
-A member with wrong rows replaces them by the manager's, while it goes on.
+frequent hash is right; in a tie, the manager's. If the manager's own rows are wrong, it steps aside
+without announcing a hash. Otherwise the farm agrees on the hash, and every member compares. A
+member with wrong rows replaces them by the manager's, while it keeps working.
 """
 
 from __future__ import annotations
@@ -28,7 +28,8 @@ from flamenco_p2p.wire.cluster.peer_protocol import StateHash
 
 log = logging.getLogger(__name__)
 
-FIRST_CHECK_S = 60.0  # after this node has become the manager, or another one has joined
+# A check comes this long after this node has become the manager, or a node has joined.
+FIRST_CHECK_S = 60.0
 CHECK_INTERVAL_S = 600.0
 POLL_S = 5.0
 RETRY_S = 10.0
@@ -43,8 +44,9 @@ class ConsistencyCheck:
     replica: Replica
     send: Callable[[NodeId, StateHash], None]
     connected: Callable[[], frozenset[NodeId]]
-    hand_over: Callable[[], Awaitable[None]]  # lets another node manage
-    replace_tables: Callable[[int], Awaitable[None]]  # see `SnapshotSchedule.replace_tables`
+    hand_over: Callable[[], Awaitable[None]]  # This function lets another node manage the farm.
+    # This function takes the manager's rows; see `SnapshotSchedule.replace_tables`.
+    replace_tables: Callable[[int], Awaitable[None]]
 
     def __post_init__(self) -> None:
         self._own_hash = NO_HASH
@@ -52,8 +54,9 @@ class ConsistencyCheck:
         self._peer_hashes: dict[NodeId, StateHash] = {}
         self._hash_received = asyncio.Event()
         self._mismatch = asyncio.Event()
-        self._checked: frozenset[NodeId] = frozenset()  # present at the last check
-        self.problem = ""  # shown to people
+        # The members that were present at the last check.
+        self._checked: frozenset[NodeId] = frozenset()
+        self.problem = ""  # People see this text; it is empty while all is well.
 
     def on_own_hash(self, index: int, hash_: bytes) -> None:
         self._own_hash = StateHash(index, hash_)
@@ -106,8 +109,9 @@ class ConsistencyCheck:
                 due_s, self._checked = float("inf"), frozenset()
                 continue
             members = {node_id_of(member.member_id) for member in self.replica.members()}
-            present = self.connected() & members  # a node is connected before it has joined
-            self._checked &= present  # those that return are checked again
+            # A node is connected before it has become a member.
+            present = self.connected() & members
+            self._checked &= present  # Members that leave and return are checked again.
             if present - self._checked:
                 due_s = min(due_s, now_s + FIRST_CHECK_S)
             if now_s >= due_s:
@@ -115,7 +119,7 @@ class ConsistencyCheck:
                 try:
                     await self.check()
                 except FarmError:
-                    self._checked = frozenset()  # this manager or the next one checks again soon
+                    self._checked = frozenset()  # This manager or the next one checks again soon.
 
     async def _replace_wrong_rows(self) -> None:
         index = self._own_hash.index
@@ -141,7 +145,7 @@ class ConsistencyCheck:
         index = (await self.replica.propose(CheckConsistency())).index
         await self._wait_for_hashes(index)
         if self._own_hash.index != index:
-            return  # too many rows to hash in time, or they were replaced
+            return  # The rows could not be hashed in time, or were replaced meanwhile.
         others = self._hashes_at(index).values()
         if hashes_conflict(reference_hash(self._own_hash.hash, others), self._own_hash.hash):
             self._report_mismatch()
@@ -166,7 +170,10 @@ class ConsistencyCheck:
 
 
 def reference_hash(own: bytes, others: Iterable[bytes]) -> bytes:
-    """Return the most frequent of the hashes comparable with `own`, which wins a tie."""
+    """Return the hash that counts as right: the most frequent one, or `own` in a tie.
+
+    Hashes that cannot be compared with `own` are ignored.
+    """
     counts = Counter(hash_ for hash_ in others if hash_ == own or hashes_conflict(hash_, own))
     counts[own] += 1
     best, count = counts.most_common(1)[0]

@@ -28,7 +28,8 @@ from flamenco_p2p.wire.cluster.decisions import encode_batch, encode_decision
 
 MAX_IN_ENTRY = 500
 MAX_ENTRY_BYTES = 200 * 1024
-MAX_DECISION_BYTES = 768 * 1024  # alone in a group, it still fits a message between nodes
+# A decision of this size still fits into one message between nodes.
+MAX_DECISION_BYTES = 768 * 1024
 MAX_QUEUED = 20_000
 PROPOSAL_TIMEOUT_S = 10.0
 
@@ -41,7 +42,11 @@ SETUP_DECISIONS: Final = (
 
 
 def _leaves_unused(decision: object) -> bool:
-    """A laptop that has withdrawn its trust from a café must still join the farm at home."""
+    """Return whether a farm still counts as unused after a decision, and so may join another.
+
+    Withdrawing trust is no use of the farm: a laptop that has done so in a café must still join the
+    farm at home.
+    """
     if isinstance(decision, d.ChangeSettings):
         keys = decision.values
         return bool(keys) and all(key.startswith(DISTRUSTED_PREFIX) for key in keys)
@@ -60,23 +65,30 @@ class _PendingProposal(NamedTuple):
 
 @dataclass(eq=False)
 class Proposals:
-    """A group of decisions is one log entry and one fsync; the next one gathers meanwhile."""
+    """Queues proposed decisions, writes them to the log in groups, and answers the proposers.
+
+    A group is one log entry and one fsync; the next group gathers meanwhile.
+    """
 
     node: NodeId
     hybrid_clock: clock.HybridClock
-    append: Callable[[e.Propose], None]  # calls `on_proposed` before it returns
+    append: Callable[[e.Propose], None]  # This function calls `on_proposed` before it returns.
     can_propose: Callable[[], bool]
 
     def __post_init__(self) -> None:
         self._queue: deque[_PendingProposal] = deque()
         self._ticket = 0
         self._sent: dict[int, list[_PendingProposal]] = {}
-        self._appended: dict[int, tuple[e.Proposed, list[_PendingProposal]]] = {}  # by index
+        # The keys are log indexes.
+        self._appended: dict[int, tuple[e.Proposed, list[_PendingProposal]]] = {}
         self._delayed: list[tuple[_PendingProposal, DecisionResult]] | None = None
         self._sending_scheduled = self._refused = False
 
     async def propose(self, decision: d.AnyDecision, request: RequestId | None) -> d.Applied:
-        """Raises `TemporarilyUnavailable` if too many decisions wait, or this one too long."""
+        """Queue a decision, and wait until it is applied.
+
+        Raises `TemporarilyUnavailable` if too many decisions wait, or if this one takes too long.
+        """
         answer: Answer = asyncio.get_running_loop().create_future()
         self.enqueue(decision, request, answer)
         self.schedule_sending()
@@ -103,7 +115,10 @@ class Proposals:
             asyncio.get_running_loop().call_soon(self._send_queued)
 
     def _send_queued(self) -> None:
-        """A group refused because too many are uncommitted is retried after the next commit."""
+        """Pass the queued decisions to the consensus core.
+
+        If the core refuses a group, as too many entries are uncommitted, a later call retries it.
+        """
         self._sending_scheduled = self._refused = False
         while self._queue and self.can_propose() and not self._refused:
             if (proposal := self.next_entry()) is None:
@@ -141,7 +156,7 @@ class Proposals:
         )  # fmt: skip
         try:
             part = encode_decision(envelope)
-        except Exception as error:  # whatever it is, only this decision fails
+        except Exception as error:  # Whatever the error is, only this decision fails.
             problem: FarmError = errors.unexpected(
                 "This change could not be saved; nothing else is lost", error
             )
@@ -183,7 +198,11 @@ class Proposals:
                     self._delayed.append((pending, outcome))
 
     def delay_answers(self, *, enabled: bool) -> None:
-        """Delay answers while only this node has the newest changes and others are near."""
+        """Begin or end holding back the answers to proposals.
+
+        They are held back while only this node has the newest changes, and other nodes are about to
+        get them.
+        """
         if enabled:
             self._delayed = self._delayed or []
             return
@@ -220,7 +239,7 @@ def _fail(group: Iterable[_PendingProposal], error: Callable[[], FarmError]) -> 
 
 
 class RaftMessageSender(Protocol):
-    """Sends messages, which may be lost."""
+    """Sends consensus messages to other nodes; a message may be lost."""
 
     def send(self, node: NodeId, data: bytes, *, droppable: bool) -> None: ...
 
@@ -228,7 +247,7 @@ class RaftMessageSender(Protocol):
 
 
 class PendingMessages:
-    """Consensus messages to other nodes; each waits until everything that it claims is durable."""
+    """Holds each consensus message back until the data that it promises is on disk."""
 
     def __init__(self, sender: RaftMessageSender) -> None:
         self._sender = sender
@@ -237,13 +256,16 @@ class PendingMessages:
         self._member_id: MemberId | None = None
 
     def on_write_requested(self, write: e.Persist | e.InstallSnapshot) -> None:
-        """Record a write; tokens only grow."""
+        """Record that a write was requested. Each write has a higher token than the one before."""
         self._requested_token = write.token
         if write.hard_state is not None:
             self._member_id = write.hard_state.member_id
 
     def on_persisted(self, token: int) -> None:
-        """Release held messages, except those of an earlier member id, which may have ended now."""
+        """Send the messages that have waited for the writes up to `token`.
+
+        Messages under an earlier member id of this node are dropped, as that member has ended.
+        """
         self._persisted_token = token
         held, self._held = self._held, []
         for send in held:
@@ -262,21 +284,22 @@ class PendingMessages:
         self._sender.send(send.to, m.encode(send.envelope), droppable=droppable)
 
     def broadcast(self, broadcast: e.Broadcast) -> None:
-        """Send a message to all nodes at once; it claims nothing durable."""
+        """Send a message to all nodes without waiting, as a broadcast promises nothing on disk."""
         self._sender.broadcast(m.encode(broadcast.envelope), broadcast.but)
 
 
 @dataclass(eq=False)
 class AppliedTables:
-    """The farm's tables, as far as the log was applied to them: up to `index`."""
+    """Follows up to which `index` the log is applied to the tables, and publishes the events."""
 
     bus: EventBus
     spawn: Callable[[Coroutine[None, None, None]], asyncio.Task[None] | None]
 
     def __post_init__(self) -> None:
         self.index = 0
-        self._generation_id: GenerationId | None = None  # of the newest applied entry
-        self._log_end = 0  # last index of the log at the start
+        # The generation to which the newest applied entry belongs.
+        self._generation_id: GenerationId | None = None
+        self._log_end = 0  # The last index that the log had when this node started.
         self._waiters: dict[asyncio.Event, int] = {}
         self._is_reloading = False
         self._pending_reloads = 0
@@ -336,11 +359,11 @@ class AppliedTables:
 
     @property
     def is_replaying_log(self) -> bool:
-        """Whether entries of the log at the start still wait to be confirmed and applied."""
+        """Whether entries that were in the log at this node's start are not applied yet."""
         return self.index < self._log_end
 
     def belong_to(self, generation_id: GenerationId) -> bool:
-        """Return whether the tables belong to a generation; to none while they are replaced."""
+        """Return whether the tables belong to a generation; False while they are being replaced."""
         if self._is_reloading:
             return False
         return not generation_id or self._generation_id == generation_id

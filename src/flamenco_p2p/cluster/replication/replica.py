@@ -53,11 +53,11 @@ SnapshotFetcher = Callable[[NodeId, GenerationId, int], Awaitable[tuple[Snapshot
 
 @dataclass(eq=False)
 class Replica:
-    """This node's copy of the farm's data.
+    """This node's copy of the farm's data, which the consensus core keeps up to date.
 
-    `too_old`: set if this program is too old for the farm. The node then takes no part in
+    `too_old` is set if this program is too old for the farm. The node then takes no part in
     consensus, but knows who leads; its data stays as it is. The same holds while its disk is full:
-    for the others, it is off until it can save what it gets.
+    for the other nodes, it is off until it can save what it gets.
     """
 
     folder: Path
@@ -66,7 +66,7 @@ class Replica:
     reader_lock: ReaderLock
     reads: FarmReads
     fetch: SnapshotFetcher
-    machine: str = "this machine"  # its name in messages
+    machine: str = "this machine"  # Messages for people call this machine by this name.
 
     def __post_init__(self) -> None:
         self._writer = writer.DatabaseWriter(
@@ -74,13 +74,13 @@ class Replica:
         )
         self.compaction = self._writer.compaction
         self._clock = clock.HybridClock()
-        self.stamp = self._clock.stamp  # later than all applied changes
+        self.stamp = self._clock.stamp  # Its stamps are later than those of all applied changes.
         self._rng = random.Random(secrets.randbits(128))  # noqa: S311 -- timeouts, not secrets
         self._proposals = pending.Proposals(self.node, self._clock, self.step, self._can_propose)
         self._fetch_task: asyncio.Task[None] | None = None
         self._tickets = count(1)
-        self._pending_reads: dict[int, asyncio.Future[int]] = {}  # by ticket
-        self.missed_waits = 0  # how often `wait_applied` has failed
+        self._pending_reads: dict[int, asyncio.Future[int]] = {}  # The keys are tickets.
+        self.missed_waits = 0  # Counts how often `wait_applied` has failed.
         self.tables = pending.AppliedTables(self.bus, self._spawn)
         self.ticker = Ticker(self._tick)
         self._leader_observer = LeaderObserver()
@@ -91,7 +91,8 @@ class Replica:
         self._listener: ReplicaListener
         self.may_raise_level: Callable[[], Awaitable[bool]] = _always
         self.disk_full = False
-        self._began_s = self._offline_s = 0.0  # start time, and the age of the data then
+        # When consensus started here, and how old the newest change was at that time.
+        self._began_s = self._offline_s = 0.0
         self._rebuilding: asyncio.Future[bool] | None = None
         self._broken: FarmError | None = None
         self.too_old: ProgramTooOld | None = None
@@ -114,7 +115,10 @@ class Replica:
         sender: pending.RaftMessageSender,
         listener: ReplicaListener,
     ) -> None:
-        """Take part in the farm, or only observe it if `open` has raised. Then call `run`."""
+        """Begin to take part in the farm. Call `run` next.
+
+        If `state` is the error that `open` has raised, this node only observes who leads.
+        """
         self._messages, self._listener = pending.PendingMessages(sender), listener
         if isinstance(state, ProgramTooOld):
             self._observe(state)
@@ -139,8 +143,11 @@ class Replica:
         await asyncio.to_thread(self._writer.stop)
 
     async def propose(self, decision: AnyDecision, *, request: RequestId | None = None) -> Applied:
-        """See `Proposer.propose`. Raises `NotManager` on a node that does not manage."""
-        # No await: later proposals would overtake.
+        """Append a decision to the log, and wait until it is applied; see `Proposer.propose`.
+
+        Raises `NotManager` on a node that does not manage.
+        """
+        # Nothing may be awaited here, or later proposals would overtake this one.
         decision = released.write_decision(decision, self._writer.level)
         if isinstance(decision, AddTasks | ExtendJob):
             page = task_roles.page_at(self._writer.level, decision.payload)
@@ -151,18 +158,22 @@ class Replica:
             raise writer.disk_full(self.machine)
         if self.status.role is not e.MemberRole.LEADER:
             raise NotManager
-        reserve = self._writer.reserve  # it is for ending jobs, not for new ones
+        # The reserved disk space is for ending jobs, not for new ones.
+        reserve = self._writer.reserve
         needs_space = isinstance(decision, BeginJob) and reserve.is_released
         if needs_space and not await asyncio.to_thread(reserve.fill):
             raise writer.disk_full(self.machine, "it accepts no jobs")
         return await self._proposals.propose(decision, request)
 
     def _can_propose(self) -> bool:
-        """Not before earlier proposals are durable here."""
+        """Return whether a new log entry may be proposed; earlier ones must be on disk first."""
         return self.status.accepts_proposals and self._messages.all_persisted
 
     async def read_index(self, timeout_s: float) -> int | None:
-        """Return an index with all acknowledged changes, if this node can prove that it leads."""
+        """Return a log index that includes all acknowledged changes.
+
+        Return None if this node cannot prove in time that it still leads.
+        """
         if self.too_old is not None:
             return None
         ticket = next(self._tickets)
@@ -203,7 +214,7 @@ class Replica:
 
     @property
     def unused(self) -> bool:
-        """Whether nobody has used the farm yet, so that it may join any other one."""
+        """Whether nobody has used this farm yet, so that it may join any other farm."""
         return self._core.unused and self.too_old is None
 
     @property
@@ -226,7 +237,7 @@ class Replica:
         silent_s = self._core.leader_silence_s(clock.steady_s())
         if silent_s < clock.steady_s() - self._began_s:
             return silent_s
-        return silent_s + self._offline_s  # no leader was heard since the start
+        return silent_s + self._offline_s  # No leader was heard since this node's start.
 
     @property
     def _is_observer(self) -> bool:
@@ -243,8 +254,8 @@ class Replica:
     async def rebuild_tables(self, damage: str, received: Path | None = None) -> bool:
         """Rebuild tables that were found damaged; return whether this worked.
 
-        `received`: a snapshot of another node to begin with. Its last entry is applied here, too.
-        Callers that find the damage meanwhile wait for the same rebuild.
+        `received` is a snapshot of another node to begin with; its last entry must have been
+        applied here, too. Callers that find the damage meanwhile wait for the same rebuild.
         """
         if self._broken is not None or self.too_old is not None:
             return False
@@ -258,7 +269,7 @@ class Replica:
     def receive(self, node: NodeId, data: bytes, *, may_join: bool = True) -> None:
         """Handle a consensus message.
 
-        `may_join`: False if the sender's program is too old for this node's rows. Its beacons are
+        `may_join` is False if the sender's program is too old for this node's rows. Its beacons are
         then ignored; otherwise this node would close its own generation and wait for an update.
         """
         envelope = m.decode(data)
@@ -278,7 +289,7 @@ class Replica:
                 self._on_status(observed)
 
     def _tick(self) -> None:
-        """Pass the time to the core. On a full disk it stands still, as in a suspended machine."""
+        """Tell the core the time. On a full disk its time stands still, as if the machine slept."""
         if not self.disk_full:
             self.step(e.Tick(clock.now_ms()))
 
@@ -335,7 +346,10 @@ class Replica:
             self.step(e.SnapshotFetched(metadata, str(path)))
 
     async def _prepare_rows(self, request: e.PrepareRows) -> None:
-        """Turn rows of another generation into a decision. Unanswered ones are sent again."""
+        """Turn rows of another generation into a decision that merges them.
+
+        If that is not possible now, nothing is answered, and the sender sends the rows again.
+        """
         rows, decisions = request.payload, []
         try:
             if rows and request.from_newcomer:
@@ -350,7 +364,8 @@ class Replica:
                 self._clock.observe(latest_hlc(rows))
                 merge = MergeRows(payload=rows)
                 decisions.append(Envelope(self.stamp(), merge, ahead_ms=self._clock.ahead_ms()))
-        except (FarmError, TypeError, ValueError) as error:  # invalid values must not end the node
+        # Invalid values from another node must not end this node.
+        except (FarmError, TypeError, ValueError) as error:
             log.warning("cannot merge the rows of another generation: %s", error)
             return
         payload = encode_batch(self.node, decisions)
@@ -373,7 +388,7 @@ class Replica:
         self._listener.on_status(status)
 
     def _on_writer_thread(self, result: writer.WriteResult) -> None:
-        with suppress(RuntimeError):  # the loop is closed, so nobody waits for results
+        with suppress(RuntimeError):  # The loop is closed, so nobody waits for results.
             self._loop.call_soon_threadsafe(self._on_written, result)
 
     def _on_written(self, result: writer.WriteResult) -> None:
@@ -415,7 +430,7 @@ class Replica:
             self._listener.fail(error)
 
     def _become_observer(self, error: ProgramTooOld) -> None:
-        """Take no part any more, and tell the leader first, so that nobody waits for this node."""
+        """Stop taking part in consensus; tell the leader first, so nobody waits for this node."""
         self.step(e.LeaveRequested())
         self.step(e.Tick(clock.now_ms()))
         if self.too_old is None and self._broken is None:
@@ -454,7 +469,7 @@ class Ticker:
     """Wakes the consensus core when it needs a tick, and measures how late the event loop is."""
 
     def __init__(self, tick: Callable[[], None]) -> None:
-        """`tick` must call `plan`."""
+        """The function `tick` must call `plan`, or no further tick follows."""
         self._tick = tick
         self._due_s = float("-inf")
         self._timer: asyncio.TimerHandle | None = None
@@ -469,7 +484,9 @@ class Ticker:
             now_s = clock.steady_s()
             late_s = now_s - self._due_s
             self._delays.append((now_s, late_s))
-            if late_s > STALL_S:  # handle the messages that have arrived before the time counts
+            # After a stall, handle the messages that have arrived first, or the core would see
+            # false timeouts.
+            if late_s > STALL_S:
                 for _ in range(20):
                     await asyncio.sleep(0)
             self._due_s = float("inf")
@@ -477,7 +494,7 @@ class Ticker:
             await self._is_due.wait()
 
     def plan(self, due_s: float) -> None:
-        """Set when the next tick is due. An overdue one stays due, so that stalls are noticed."""
+        """Set when the next tick is due. An overdue tick stays due, so that stalls are noticed."""
         now_s = clock.steady_s()
         if due_s == self._due_s or self._due_s <= now_s:
             return
@@ -493,7 +510,7 @@ class Ticker:
 
     @property
     def event_loop_delay_s(self) -> float:
-        """Delay of the event loop: in the last ten seconds only four ticks were later."""
+        """How late the event loop has been in the last ten seconds, ignoring its 4 worst ticks."""
         since_s = clock.steady_s() - DELAYS_S
         recent = takewhile(lambda delay: delay[0] > since_s, reversed(self._delays))
         longest = sorted((late_s for _, late_s in recent), reverse=True)
@@ -507,7 +524,7 @@ class LeaderObserver:
     _heard_s = float("-inf")
 
     def on_beacon(self, leader: NodeId, now_s: float) -> None:
-        """Handle a leader's beacon; of several leaders, keep to one while it is heard."""
+        """Handle a leader's beacon. If there are several leaders, keep one until it is silent."""
         if leader == self.leader or self.leader_silence_s(now_s) > LEADER_SILENT_S:
             self.leader = leader
             self._heard_s = now_s

@@ -18,21 +18,23 @@ _TUNNEL_NAME: Final = re.compile(
 _TUNNEL_DRIVER: Final = re.compile(rf"{_PRODUCTS}|\btap\b|tunnel|anyconnect|pangp|fortinet")
 _WIFI_NAME: Final = re.compile(r"wl|wi-?fi")
 
-_WINDOWS_ADAPTER: Final = struct.Struct("<512xII80xI256s")  # MIB_IFROW
-_WINDOWS_TUNNELS: Final = (23, 53, 131)  # the types PPP, virtual and tunnel
+_WINDOWS_ADAPTER: Final = struct.Struct("<512xII80xI256s")  # This is Windows' MIB_IFROW.
+_WINDOWS_TUNNELS: Final = (23, 53, 131)  # These adapter types are PPP, virtual and tunnel.
 _WINDOWS_WIFI: Final = 71
 
 _MACOS_WIFI: Final = re.compile(r"(?m)^Hardware Port: (?:Wi-Fi|WLAN|AirPort)\nDevice: (\w+)")
 
 
 class Medium(StrEnum):
-    CABLE = "cable"  # also to this machine's containers and virtual machines
+    CABLE = "cable"  # Links to this machine's containers and virtual machines count as cables, too.
     WIFI = "wifi"
     TUNNEL = "tunnel"
 
 
 def medium_of(name: str, told: Medium | None, *, has_hardware_address: bool) -> Medium:
-    """Return an adapter's medium. `told`: what the system says, if it is not a cable.
+    """Return whether an adapter is a cable, Wi-Fi or a tunnel.
+
+    `told` is the medium that the operating system reports, or None for a cable.
 
     No single sign is enough: people choose the name of a WireGuard tunnel, and the VPNs of games
     imitate a network card.
@@ -43,7 +45,10 @@ def medium_of(name: str, told: Medium | None, *, has_hardware_address: bool) -> 
 
 
 def windows_media(table: bytes, interfaces: Mapping[int, str]) -> dict[str, Medium]:
-    """Read the answer of `GetIfTable`. `interfaces`: their names, by index."""
+    """Return the tunnels and Wi-Fi adapters in the answer of Windows' `GetIfTable`, by name.
+
+    `interfaces` maps the index of each interface to its name.
+    """
     found = {}
     for index, kind, length, description in windows_rows(table, _WINDOWS_ADAPTER):
         driver = description[:length].decode("ascii", "replace").lower()
@@ -55,5 +60,5 @@ def windows_media(table: bytes, interfaces: Mapping[int, str]) -> dict[str, Medi
 
 
 def macos_media(output: str) -> dict[str, Medium]:
-    """Read the output of `networksetup -listallhardwareports`."""
+    """Return the Wi-Fi adapters in the output of `networksetup -listallhardwareports`."""
     return dict.fromkeys(_MACOS_WIFI.findall(output), Medium.WIFI)

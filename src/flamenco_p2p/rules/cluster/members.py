@@ -1,7 +1,7 @@
 """Judge nodes: which belong together, suit as voters, were replaced or have a wrong clock.
 
-A farm's name alone decides nothing: every unconfigured farm has the same. The identity card is only
-a claim of the other node.
+A farm's name alone decides nothing, as every unconfigured farm has the same name. What another node
+reports about its farm (its identity card) is not proved.
 """
 
 from __future__ import annotations
@@ -24,21 +24,23 @@ MIN_FREE_BYTES: Final = 1024**3
 _LAPTOPS: Final = frozenset({8, 9, 10, 14, 30, 31, 32})
 _SERVERS: Final = frozenset({17, 22, 23, 25, 28, 29})
 
-TOLERANCE_S: Final = 60.0  # of clocks; less than people notice in times and schedules
+# Clocks may differ by this much; people notice no less in times and schedules.
+TOLERANCE_S: Final = 60.0
 
 
 class FarmRelation(Enum):
-    SAME_FARM = "kin"  # of the same farm, now or before: they always reunite
-    MAY_JOIN = "newcomer"  # one may join the other's farm
-    FOREIGN = "stranger"  # they see each other, but stay apart
+    SAME_FARM = "kin"  # The nodes are or were in the same farm, so they always reunite.
+    MAY_JOIN = "newcomer"  # One of the two nodes may join the other's farm.
+    FOREIGN = "stranger"  # The nodes see each other, but stay apart.
 
 
 class FarmIdentityCard(Struct, frozen=True, kw_only=True):
     """What a node reports about its farm.
 
-    `farms`: the ids of its farm and of all farms that were merged into it; empty if it never
-    belonged to one. `unused`: the farm never had a job or a setting. `is_non_member`: the node has
-    no complete copy of the farm's data, and so does not know whether the farm is unused.
+    `farms` has the ids of the farm and of all farms that were merged into it; it is empty if the
+    node never belonged to a farm. An `unused` farm never had a job or a setting. With
+    `is_non_member`, the node has no complete copy of the farm's data, and so does not know whether
+    the farm is unused.
     """
 
     farms: frozenset[bytes]
@@ -59,10 +61,10 @@ def relation_between(
     on_trusted_network: bool,
     requested_by_person: bool = False,
 ) -> FarmRelation:
-    """Return how two nodes are related; both of them come to the same result.
+    """Return how the farms of two nodes are related; both nodes come to the same result.
 
-    `on_trusted_network`: they meet on a network where the farm accepts new nodes.
-    `requested_by_person`: a person connected these two, which overrides the other rules.
+    `on_trusted_network` says that they meet on a network where the farm accepts new nodes.
+    `requested_by_person` says that a person has connected them, which overrides the other rules.
     """
     if own.farms & other.farms:
         return FarmRelation.SAME_FARM
@@ -72,15 +74,15 @@ def relation_between(
 
 
 def is_trusted_network(network_id: str | None, trusted_networks: frozenset[str]) -> bool:
-    """Return whether the farm accepts new nodes on a network; None: an unknown one."""
+    """Return whether the farm accepts new nodes on a network; None is an unknown network."""
     return network_id == DIRECT_LINK or network_id in trusted_networks
 
 
 class MachineTraits(Struct, frozen=True, kw_only=True):
-    """Properties of a machine; None: unknown.
+    """The properties of a machine that make it a good or a bad voter; None means unknown.
 
-    `chassis`: its DMI type. `on_mains_power`: None also if it has no battery. `wired`: whether a
-    network cable is in use. `free_bytes`: free on the node's disk.
+    `chassis` is its DMI chassis type. `on_mains_power` is also None if it has no battery. `wired`
+    says whether a network cable is in use, and `free_bytes` is the free space on the node's disk.
     """
 
     chassis: int | None = None
@@ -92,7 +94,7 @@ class MachineTraits(Struct, frozen=True, kw_only=True):
 def voter_weight(machine: MachineTraits, dialled_by: Sequence[bool | None] = ()) -> int:
     """Return how well a machine suits as a voter, from 0 (a last resort) to 3 (a server).
 
-    `dialled_by`: whether each of the other machines can dial it; None: unknown.
+    `dialled_by` says for each other machine whether it can dial this one; None means unknown.
     """
     if dialled_by.count(False) > dialled_by.count(True):
         return 0
@@ -110,11 +112,12 @@ def voter_weight(machine: MachineTraits, dialled_by: Sequence[bool | None] = ())
 def replaced_machines(
     nodes: Sequence[NodeView], with_workers: Container[NodeId | None]
 ) -> list[tuple[NodeId, NodeId]]:
-    """Return nodes whose data folder was deleted, each with the one that has its place.
+    """Return pairs of an old node whose data folder was deleted, and the node that replaces it.
 
-    Only one node can have a port of an address, and another machine would have another name. The
-    manager knows no address of its own old self: that is its own address now. Nor does it know
-    those of nodes that it never met: their name is enough if they have no worker to lose.
+    An offline node is replaced if an online node has its name, address and port: only one node can
+    have a port, and another machine would have another name. The manager knows no address for its
+    own former node, as that address is now its own. Nor does it know the addresses of nodes that it
+    never met; for these the name is enough, unless they have a worker to lose.
     """
     places = {(one.name, one.public_url): one.id for one in nodes if one.online and one.public_url}
     places |= {(one.name, ""): one.id for one in nodes if one.role == "leader"}
@@ -130,8 +133,8 @@ def replaced_machines(
 def wrong_clocks(ahead_s: Mapping[str, float]) -> Iterator[str]:
     """Yield a sentence about each wrong clock.
 
-    `ahead_s`: how far the clocks of the machines with these names are ahead, compared with any one
-    of them. What most machines say is true. Of two, nobody knows which one is wrong.
+    `ahead_s` maps the name of each machine to how far its clock is ahead of a common reference. The
+    majority's time counts as right. With only two machines, nobody knows which clock is wrong.
     """
     if len(ahead_s) == 2:
         (one, one_s), (other, other_s) = sorted(ahead_s.items())
@@ -152,7 +155,7 @@ def wrong_clocks(ahead_s: Mapping[str, float]) -> Iterator[str]:
 
 
 def agreed_time_ms(now_ms: int, others_ahead_s: Iterable[float]) -> int:
-    """Return the time that most machines have reached; never later than this one's."""
+    """Return the time that most machines' clocks have reached, but at most `now_ms`."""
     return now_ms + round(1000 * min(0.0, median_low([0.0, *others_ahead_s])))
 
 

@@ -14,17 +14,17 @@ from flamenco_p2p.rules.cluster.media import Medium
 
 ALL_INTERFACES: Final = frozenset({"", "0.0.0.0", "::", "*"})  # noqa: S104 -- only compared
 
-# Networks between this machine and its containers and virtual machines.
+# These names belong to networks between this machine and its containers or virtual machines.
 _VIRTUAL: Final = re.compile(
     r"docker|br-[0-9a-f]{12}$|veth|virbr|vmnet|vboxnet|virtualbox|vmware|lxcbr|lxdbr|lxc|podman|cni"
     r"|flannel|cali|cilium|kube|nerdctl|tap|ifb|dummy|vethernet \((wsl|default)|bridge1\d\d$"
 )
-_MESH_VPN: Final = ipaddress.ip_network("100.64.0.0/10")  # as in Tailscale and NetBird
+_MESH_VPN: Final = ipaddress.ip_network("100.64.0.0/10")  # Tailscale and NetBird use this range.
 IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 
 class Interface(Struct, frozen=True, order=True):
-    """An IP address of an interface. `prefix`: the length of the network's prefix."""
+    """An IP address of a network interface. `prefix` is the length of the network's prefix."""
 
     name: str
     address: str
@@ -38,7 +38,7 @@ class Interface(Struct, frozen=True, order=True):
 
     @property
     def adapter(self) -> str:
-        """The name of its card; Linux calls further addresses of `eth0` such as `eth0:1`."""
+        """The name of the network card. Linux gives further addresses names such as `eth0:1`."""
         return self.name.partition(":")[0]
 
     @property
@@ -65,7 +65,10 @@ class Interface(Struct, frozen=True, order=True):
 
 
 def parse_ip(address: str) -> IpAddress:
-    """Return an address without its zone; as IPv4 if IPv6 only wraps it. Raises `ValueError`."""
+    """Parse an IP address, dropping its zone and unwrapping an IPv4-mapped address.
+
+    Raises `ValueError`.
+    """
     ip = _ip(address)
     if isinstance(ip, ipaddress.IPv6Address) and ip.ipv4_mapped is not None:
         return ip.ipv4_mapped
@@ -73,9 +76,9 @@ def parse_ip(address: str) -> IpAddress:
 
 
 def usable_addresses(found: Iterable[Interface]) -> tuple[Interface, ...]:
-    """Return all IPv4 addresses, or also the IPv6 ones of a machine that only has those.
+    """Return a machine's IPv4 addresses; its IPv6 addresses, too, if it has only IPv6.
 
-    Every card has a link-local IPv6 address, so those count only if there is no other one.
+    Every card has a link-local IPv6 address, so these count only if there is no routable address.
     """
     everything = tuple(found)
     usual = tuple(each for each in everything if not each.is_ipv6)
@@ -89,9 +92,9 @@ def usable_addresses(found: Iterable[Interface]) -> tuple[Interface, ...]:
 def select_interfaces(found: Iterable[Interface], host: str) -> tuple[Interface, ...]:
     """Return the interfaces on which to search for the farm, sorted.
 
-    `host`: the address that the node listens on; if it is a single one, only its interface is used.
-    Otherwise interfaces to other machines are; without any, those to virtual machines; without any,
-    loopback. Tunnels carry no broadcasts.
+    `host` is the address that the node listens on; if it is a single address, only its interface is
+    used. Otherwise the interfaces that lead to other machines are used. The fallback is those that
+    lead to virtual machines, and then loopback. Tunnels are left out, as they carry no broadcasts.
     """
     up = sorted({each for each in found if each.up})
     if host == "localhost":
@@ -104,7 +107,10 @@ def select_interfaces(found: Iterable[Interface], host: str) -> tuple[Interface,
 
 
 def private_network_of(address: str) -> str:
-    """Return the network of the usual size around an IP address; "" for a public one."""
+    """Return the /24 or /64 network around a private IP address; "" for a public address.
+
+    For an address in a mesh VPN, the VPN's whole range is returned.
+    """
     if (ip := parse_ip(address)) in _MESH_VPN:
         return str(_MESH_VPN)
     prefix = 24 if ip.version == 4 else 64
@@ -118,11 +124,11 @@ def node_urls(
     port: int,
     routed: str = "",
 ) -> tuple[str, ...]:
-    """Return `http://…/` for each usable address, the likeliest to reach other machines first.
+    """Return a node's URLs, beginning with the one that other machines most likely reach.
 
-    `found`: (interface, IP address) of all interfaces that are up. `interfaces`: those that lead to
-    the farm (see `select_interfaces`). `host`: the address that the node listens on; if it is a
-    single one, only that is returned. `routed`: the address at which the default route begins.
+    `found` has the name and IP address of all interfaces that are up; `interfaces` are those that
+    lead to the farm (see `select_interfaces`). `host` is the address that the node listens on; if
+    it is a single address, only that is returned. The default route begins at the address `routed`.
     """
     if host not in ALL_INTERFACES:
         return (_url(host, port),)
@@ -175,7 +181,7 @@ def _url(host: str, port: int) -> str:
 
 
 def why_unreachable(host: str) -> str:
-    """Return why no other machine reaches a node on `host`, and which setting helps; or ""."""
+    """Return why no other machine can reach a node that listens on `host`; "" if they can."""
     if host != "localhost" and not host.startswith("127.") and host != "::1":
         return ""
     return (

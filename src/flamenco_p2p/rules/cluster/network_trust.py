@@ -1,9 +1,9 @@
 """Recognise the networks of a machine, and decide on which of them an open farm is open.
 
 A network id tells networks with the same addresses apart: it consists of the router's hardware
-address and the network's prefix. That of a VPN has this machine's own address in it. A private
-cable without a router is a direct link, and always trusted. Any other network is *ambiguous*: a
-café may look the same, so it is trusted only while something confirms it.
+address and the network's prefix. A VPN's id has this machine's own address in it. A private cable
+without a router is a direct link, and always trusted. Any other network is *ambiguous*: a café may
+look the same, so it is trusted only while a member or a person confirms it.
 """
 
 from __future__ import annotations
@@ -28,7 +28,10 @@ _PUBLIC_IPV6: Final = ipaddress.ip_network("2000::/3")
 
 
 class Link(Struct, frozen=True):
-    """A network to which an interface leads. `is_identified`: its router has answered."""
+    """A network to which an interface leads.
+
+    It `is_identified` if the hardware address of its router is known.
+    """
 
     interface: Interface
     network_id: str
@@ -37,7 +40,10 @@ class Link(Struct, frozen=True):
 
     @property
     def is_ambiguous(self) -> bool:
-        """Whether countless other networks have this network id; IPv6 prefixes are unique."""
+        """Whether many other networks have the same network id, so that the id proves nothing.
+
+        A routable IPv6 prefix is unique, even without an identified router.
+        """
         interface = self.interface
         if self.is_identified or self.network_id == DIRECT_LINK or interface.is_tunnel:
             return False
@@ -45,14 +51,17 @@ class Link(Struct, frozen=True):
 
     @property
     def settling_s(self) -> float:
-        """For how long it stays closed at first: a machine has its address before its router."""
+        """For how many seconds the farm stays closed on this network after it has appeared.
+
+        DHCP sets a machine's address before its router, and without that the network looks safe.
+        """
         if self.is_identified or self.interface.is_tunnel:
             return 0.0
         return _WAITING_FOR_DHCP_S if self.interface.is_link_local_ipv6 else _SETTLING_S
 
     def leads_to(self, host: str) -> bool:
-        """Return whether an IP address whose route begins here is in this network itself."""
-        # A mesh VPN gives each machine a single address.
+        """Return whether `host`, whose route begins at this interface, is in this very network."""
+        # A mesh VPN gives each machine a single address, so a tunnel's prefix says nothing.
         return self.interface.is_tunnel or parse_ip(host) in self.interface.network
 
 
@@ -66,7 +75,10 @@ class Adapter(Struct, frozen=True):
 def describe_adapters(
     interfaces: Iterable[Interface], routers: HardwareAddresses | None
 ) -> tuple[Adapter, ...]:
-    """Return the adapters with these addresses. `routers`: None if they are unknown."""
+    """Group a machine's IP addresses by adapter, and identify each adapter's networks.
+
+    `routers` has the hardware addresses of the routers; it is None if they cannot be read.
+    """
     by_name: dict[str, list[Interface]] = {}
     for each in interfaces:
         by_name.setdefault(each.adapter, []).append(each)
@@ -85,7 +97,10 @@ def describe_adapters(
 
 
 def _most_telling(links: Sequence[Link]) -> tuple[Link, ...]:
-    """Prefer links with a router, and then IPv4, as providers change the prefixes of IPv6."""
+    """Return those of an adapter's networks that identify its place best.
+
+    Networks with a router are best, and then IPv4, as providers change the prefixes of IPv6.
+    """
     indirect = [link for link in links if link.network_id != DIRECT_LINK]
     best = [link for link in links if link.has_router] or indirect or links
     return tuple([link for link in best if not link.interface.is_ipv6] or best)
@@ -93,12 +108,14 @@ def _most_telling(links: Sequence[Link]) -> tuple[Link, ...]:
 
 def _link_of(interface: Interface, routers: HardwareAddresses | None) -> Link:
     network, ip = interface.network, parse_ip(interface.address)
-    if interface.is_tunnel:  # systems number their tunnels in the order of dialling
+    # The number in a tunnel's name is dropped, as it depends on the order of dialling.
+    if interface.is_tunnel:
         kind = interface.adapter.rstrip(digits)
         return Link(interface, f"vpn {kind} {ip}/{interface.prefix}")
     known = [one for one in routers or () if (":" in one.address) == interface.is_ipv6]
     found = [one for one in known if one.interface in (interface.name, interface.adapter)]
-    if not (found or interface.is_link_local_ipv6):  # another card may be in the same network
+    # The router may be listed under another card that is in the same network.
+    if not (found or interface.is_link_local_ipv6):
         found = [one for one in known if parse_ip(one.address) in network]
     if routers and found:
         hardware = routers[found[0]]
@@ -111,15 +128,16 @@ def _link_of(interface: Interface, routers: HardwareAddresses | None) -> Link:
 
 
 def is_trusted(link: Link, chosen: Set[str], withdrawn: Set[str], *, is_confirmed: bool) -> bool:
-    """Return whether strangers may use an open farm on a link.
+    """Return whether strangers may use an open farm on the network `link`.
 
-    `chosen`, `withdrawn`: the network ids that have got trust, and those that have lost it.
-    `is_confirmed`: a member answers on the link, or a person has trusted it during this stay.
+    `chosen` has the ids of the networks that have got trust, and `withdrawn` of those that have
+    lost it. `is_confirmed` says that a member answers on the network, or that a person has trusted
+    it during this stay.
     """
     trusted = frozenset(chosen - withdrawn)
     if not link.is_ambiguous:
         return is_trusted_network(link.network_id, trusted)
-    # The system may have shown the router's hardware address when the network was chosen.
+    # Only the prefix is compared, as the stored id may have a router's address that is unknown now.
     is_known = any(one.endswith(f" {link.interface.network}") for one in trusted)
     return is_known and is_confirmed and link.network_id not in withdrawn
 
@@ -127,16 +145,19 @@ def is_trusted(link: Link, chosen: Set[str], withdrawn: Set[str], *, is_confirme
 class FormerUse(Struct, frozen=True):
     """The addresses at which members had answered before this node was updated.
 
-    Older versions trusted each VPN and each network without a router; `trusted_all`: every network.
-    Such a network keeps its trust once a member answers there again. Its addresses alone prove
-    nothing, as the update may happen in a café.
+    Older versions trusted each VPN and each network without a router, or with `trusted_all` every
+    network. Such a network keeps its trust once a member answers there again. Its addresses alone
+    prove nothing, as the update may happen in a café.
     """
 
     addresses: frozenset[str] = frozenset()
     trusted_all: bool = False
 
     def after_answer(self, link: Link, host: str) -> FormerUse:
-        """Return what is left after a member has answered; it is less if the link was in use."""
+        """Return this record without the addresses that an answer from `host` has confirmed.
+
+        So the result differs from `self` if the farm had used this network before the update.
+        """
         if link.interface.is_tunnel:
             return structs.replace(self, addresses=self.addresses - {host})
         if not (self.trusted_all or link.is_ambiguous):
@@ -146,22 +167,29 @@ class FormerUse(Struct, frozen=True):
 
 
 class Hosting(Struct, frozen=True, kw_only=True):
-    """How a node runs. `has_fixed_host`: it serves on one address that a person has chosen."""
+    """How a node runs, which decides whether it must close on unknown networks.
+
+    With `has_fixed_host`, it serves on one address that a person has chosen.
+    """
 
     has_fixed_host: bool = False
     has_battery: bool = False
-    has_network_card: bool = True  # a real one; a container sees it only in its host's network
+    # A container sees a real network card only if it uses its host's network.
+    has_network_card: bool = True
     in_container: bool = False
     starts_at_boot: bool = False
     is_temporary: bool = False
 
     @property
     def closes_vpns(self) -> bool:
-        """Whether a VPN of this machine may lead strangers to the node."""
+        """Whether the node must close on untrusted VPNs, as they could bring strangers to it."""
         return not (self.has_fixed_host or (self.in_container and not self.has_network_card))
 
     @property
     def may_travel(self) -> bool:
-        """Whether a new router may mean a foreign network. On a server, nobody could say no."""
+        """Whether the machine may be carried into a foreign network, and must close there.
+
+        A server stays open behind a new router, as nobody is there to trust the new network.
+        """
         is_server = self.in_container or self.starts_at_boot or self.is_temporary
         return self.closes_vpns and (self.has_battery or not is_server)

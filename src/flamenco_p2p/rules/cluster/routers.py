@@ -1,7 +1,7 @@
 """Read the routers and the ARP table in the formats of Linux, Windows and macOS.
 
-The routers of default routes come first. Those of routes to one host follow: a VPN may replace the
-default route, and keep only the route to its server.
+The routers of default routes come first. The routers of routes to a single host follow, because a
+VPN may replace the default route, and keep only the route to its server.
 """
 
 from __future__ import annotations
@@ -13,16 +13,17 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv6Address
 from typing import Any, Final, NamedTuple
 
-_MASKS: Final = (0, 0xFFFFFFFF)  # of a default route, and of a route to one host
+# These are the masks of a default route, and of a route to one host.
+_MASKS: Final = (0, 0xFFFFFFFF)
 
-_LINUX_UP_AND_GATEWAY: Final = 0x3  # flags of a route
-_LINUX_COMPLETE: Final = 0x2  # flag of a neighbour
+_LINUX_UP_AND_GATEWAY: Final = 0x3  # These are the flags RTF_UP and RTF_GATEWAY of a route.
+_LINUX_COMPLETE: Final = 0x2  # This flag marks an ARP entry that has a hardware address.
 
-_WINDOWS_ROUTE: Final = struct.Struct("<4xI4x4sII32x")  # MIB_IPFORWARDROW
-_WINDOWS_NEIGHBOUR: Final = struct.Struct("<II8s4sI")  # MIB_IPNETROW
-_WINDOWS_ADDRESS: Final = struct.Struct("<4sI16x")  # MIB_IPADDRROW
-_WINDOWS_INDIRECT: Final = 4  # type of a route
-_WINDOWS_INVALID: Final = 2  # type of a neighbour
+_WINDOWS_ROUTE: Final = struct.Struct("<4xI4x4sII32x")  # This is Windows' MIB_IPFORWARDROW.
+_WINDOWS_NEIGHBOUR: Final = struct.Struct("<II8s4sI")  # This is Windows' MIB_IPNETROW.
+_WINDOWS_ADDRESS: Final = struct.Struct("<4sI16x")  # This is Windows' MIB_IPADDRROW.
+_WINDOWS_INDIRECT: Final = 4  # A route of this type leads through a router.
+_WINDOWS_INVALID: Final = 2  # An ARP entry of this type is no longer valid.
 
 _MACOS_ROUTE: Final = re.compile(
     r"(?m)^(default|\d+(?:\.\d+){3}(?:/32)?) +([\d.]+) +\w*G\w* +(?:\d+ +)*(\w+)"
@@ -43,7 +44,7 @@ HardwareAddresses = dict[Router, str]
 
 
 def linux_routers(table: str) -> list[Router]:
-    """Read `/proc/net/route`, whose numbers have the machine's byte order."""
+    """Return the routers in `/proc/net/route`, whose numbers have the machine's byte order."""
     rows = [line.split() for line in table.splitlines()[1:]]
     return [
         Router(interface, str(IPv4Address(int(gateway, 16).to_bytes(4, sys.byteorder))))
@@ -55,7 +56,7 @@ def linux_routers(table: str) -> list[Router]:
 
 
 def linux_ipv6_routers(table: str) -> list[Router]:
-    """Read `/proc/net/ipv6_route`."""
+    """Return the routers of the default routes in `/proc/net/ipv6_route`."""
     routers = []
     for line in table.splitlines():
         target, prefix, _, _, gateway, *_, interface = line.split()
@@ -65,7 +66,7 @@ def linux_ipv6_routers(table: str) -> list[Router]:
 
 
 def linux_neighbours(table: str) -> HardwareAddresses:
-    """Read `/proc/net/arp`."""
+    """Return the hardware addresses in `/proc/net/arp`."""
     found = {}
     for line in table.splitlines()[1:]:
         ip, _, flags, hardware, *_, interface = line.split()
@@ -75,24 +76,28 @@ def linux_neighbours(table: str) -> HardwareAddresses:
 
 
 def windows_interfaces(table: bytes, names: dict[str, str]) -> dict[int, str]:
-    """Read the answer of `GetIpAddrTable`. `names`: those of the interfaces, by IP address."""
+    """Return the names of interfaces by their index, from the answer of `GetIpAddrTable`.
+
+    `names` maps IP addresses to the names of their interfaces.
+    """
     rows = ((str(IPv4Address(ip)), index) for ip, index in windows_rows(table, _WINDOWS_ADDRESS))
     return {index: names[ip] for ip, index in rows if ip in names}
 
 
 def windows_routers(table: bytes, interfaces: dict[int, str]) -> list[Router]:
-    """Read the answer of `GetIpForwardTable`."""
+    """Return the routers in the answer of `GetIpForwardTable`."""
     return [
         Router(interfaces.get(index, ""), str(IPv4Address(gateway)))
         for wanted in _MASKS
         for mask, gateway, index, kind in windows_rows(table, _WINDOWS_ROUTE)
         if mask == wanted and any(gateway)
-        if not mask or kind == _WINDOWS_INDIRECT  # a direct route names the own address
+        # A direct route to a host has this machine's own address as its gateway.
+        if not mask or kind == _WINDOWS_INDIRECT
     ]
 
 
 def windows_neighbours(table: bytes, interfaces: dict[int, str]) -> HardwareAddresses:
-    """Read the answer of `GetIpNetTable`."""
+    """Return the hardware addresses in the answer of `GetIpNetTable`."""
     return {
         Router(interfaces.get(index, ""), str(IPv4Address(ip))): hardware[:length].hex(":")
         for index, length, hardware, ip, kind in windows_rows(table, _WINDOWS_NEIGHBOUR)
@@ -101,19 +106,19 @@ def windows_neighbours(table: bytes, interfaces: dict[int, str]) -> HardwareAddr
 
 
 def windows_rows(table: bytes, row: struct.Struct) -> Iterator[tuple[Any, ...]]:
-    """Return the rows of a table of the IP Helper API, which begins with their number."""
+    """Return the rows of a table of Windows' IP Helper API; it begins with the row count."""
     count = int.from_bytes(table[:4], "little")
     return row.iter_unpack(table[4:][: count * row.size])
 
 
 def macos_routers(output: str) -> list[Router]:
-    """Read the output of `netstat -rn -f inet`."""
+    """Return the routers in the output of `netstat -rn -f inet`."""
     routes = sorted(_MACOS_ROUTE.findall(output), key=lambda route: route[0] != "default")
     return [Router(interface, ip) for _, ip, interface in routes]
 
 
 def macos_neighbours(output: str) -> HardwareAddresses:
-    """Read the output of `arp -an`, which omits the leading zeros that other systems print."""
+    """Return the hardware addresses in the output of `arp -an`, with leading zeros added."""
     return {
         Router(interface, ip): ":".join(part.zfill(2) for part in hardware.split(":"))
         for ip, hardware, interface in _MACOS_NEIGHBOUR.findall(output)

@@ -1,9 +1,9 @@
 """The rules by which rows of two branches of history are merged; `store/schema` assigns them.
 
-A rule gets a group of columns from both rows, and keeps the greater one in a total order. So
+A rule gets a group of columns from both rows, and keeps the greater group in a total order. So
 merging is commutative, associative and idempotent, and branches may be merged in any order, in
-part, and repeatedly. Each decision must move every group upwards in its order: otherwise merging
-an older row would undo the decision. Only resuming an attempt accepts that.
+part, and repeatedly. Each decision must move every group upwards in its order: otherwise merging an
+older row would undo the decision. Only the decision that resumes an attempt takes that risk.
 """
 
 from __future__ import annotations
@@ -13,19 +13,25 @@ from typing import Any
 
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState
 
-Row = dict[str, Any]  # SQLite's values by column: integers, text, bytes, null
+Row = dict[str, Any]  # A row maps the names of columns to SQLite's values.
 MergeRule = Callable[[Row, Row], Row]
 
 _REPORTED = {AttemptOutcome.COMPLETED: 0, AttemptOutcome.FAILED: 1, AttemptOutcome.TIMED_OUT: 1}
 
 
 def greatest(a: Row, b: Row) -> Row:
-    """For registers, epochs and latches. The first column decides, so stamps come first."""
+    """Keep the greater of two rows; for values where the latest change or round wins.
+
+    The first column decides, so it must be the time stamp if there is one.
+    """
     return max(a, b, key=_nulls_first)
 
 
 def smallest(a: Row, b: Row) -> Row:
-    """For values that are the same everywhere, and latches with a time. Null is the greatest."""
+    """Keep the smaller of two rows; null counts as the greatest value.
+
+    This suits values that are the same everywhere, and times at which something first happened.
+    """
     return min(a, b, key=_nulls_last)
 
 
@@ -34,10 +40,11 @@ def last_written(a: Row, b: Row) -> Row:
 
 
 def merge_progress(a: Row, b: Row) -> Row:
-    """Keep the task that a person requeued last; then the one done first; then the further one.
+    """Merge the state of a task from two parts of a split farm.
 
-    A person's later stop applies unless the task is done. So the result is not always one of the
-    two: one branch may have requeued the task, and the other one canceled it later.
+    The row that a person requeued last wins; then the row that was done first; then the row that
+    got further. A person's later stop applies unless the task is done. So the result is not always
+    one of the two rows: one part may have requeued the task, and the other canceled it later.
     """
     both_done = a["since"] == b["since"] and a["state"] == b["state"] == TaskState.DONE
     if both_done and a["done"] != b["done"]:
@@ -57,20 +64,21 @@ def _progress(task: Row) -> tuple[Any, ...]:
 
 
 def merge_attempt_end(a: Row, b: Row) -> Row:
-    """Keep the completed attempt, then a failed one, the one that ended first, and the open one.
+    """Merge how an attempt has ended: a completion wins, then a failure, then the first end.
 
-    Only the worker's own branch knows of a result or failure; the other one takes it for silent.
+    Only the worker's own part of the farm knows of a result or failure; the other part takes the
+    worker for silent. An attempt that is still open loses against any end.
     """
     return min(a, b, key=lambda row: (_REPORTED.get(row["outcome"], 2), _nulls_last(row)))
 
 
 def merge_attempt_end_by_time(a: Row, b: Row) -> Row:
-    """As `merge_attempt_end` before `EARLIER_END`: a failure has no precedence."""
+    """Like `merge_attempt_end`, but a failure has no precedence; for levels below `EARLIER_END`."""
     return min(a, b, key=lambda row: (row["outcome"] != AttemptOutcome.COMPLETED, _nulls_last(row)))
 
 
 def merge_output(a: Row, b: Row) -> Row:
-    """Keep the first attempt of the last epoch."""
+    """Merge a task's result: keep the first attempt of the task's latest round (epoch)."""
     return greatest(a, b) if a["epoch"] != b["epoch"] else smallest(a, b)
 
 

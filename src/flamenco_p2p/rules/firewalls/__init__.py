@@ -1,1 +1,1 @@
-"""What the firewalls of Linux, Windows and macOS let in, and what people are told about it."""
+"""Decide what the firewalls of Linux, Windows and macOS let in, and what to tell people."""

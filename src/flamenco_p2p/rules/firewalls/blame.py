@@ -22,8 +22,9 @@ def farm_adapters(
 ) -> tuple[str, ...]:
     """Return the names of the adapters at which the farm's other machines would arrive.
 
-    `seen` has the node's networks with their network_ids, and `hosts` the known addresses of those
-    machines. A machine whose networks are all `foreign` adapters is away, and expects no calls.
+    `seen` has the node's interfaces with their network ids, and `hosts` the known addresses of the
+    other machines. `foreign` names the adapters on untrusted networks: a machine that has only
+    these is away, and expects no calls.
     """
     outside = [one for one, _ in seen if not one.loopback]
     cards = [one for one in outside if one not in tunnels] or outside
@@ -36,10 +37,13 @@ def farm_adapters(
 
 
 def _leads_to(interface: Interface, hosts: Iterable[str]) -> bool:
-    """A tunnel often has a single address; then its network is taken to have the usual size."""
+    """Return whether one of these hosts is in the network of an interface.
+
+    A tunnel often has a single address; its network is then taken to have the usual size.
+    """
     usual = private_network_of(interface.address) if interface.network.num_addresses == 1 else ""
     for host in hosts:
-        with suppress(ValueError):  # a host name
+        with suppress(ValueError):  # A host name is no IP address, and is skipped.
             if parse_ip(host) in interface.network or (usual and usual == private_network_of(host)):
                 return True
     return False
@@ -48,8 +52,9 @@ def _leads_to(interface: Interface, hosts: Iterable[str]) -> bool:
 class Evidence(Struct, frozen=True):
     """What connections have shown since the networks or the firewall last changed."""
 
-    is_open: bool = False  # another machine has dialled this one
-    dialled: frozenset[NodeId] = frozenset()  # this machine reaches them without a call back
+    is_open: bool = False  # True if another machine has dialled this machine.
+    # The nodes that this machine reaches without a call back.
+    dialled: frozenset[NodeId] = frozenset()
 
     def updated(self, others: Iterable[NodeView], *, is_reachable: bool | None) -> Evidence:
         connected = [one for one in others if one.responds]
@@ -65,10 +70,11 @@ class Evidence(Struct, frozen=True):
 def is_to_blame(
     firewall: Firewall, others: Sequence[NodeView], evidence: Evidence, *, joins: bool
 ) -> bool:
-    """Return whether people should be told of a firewall. `joins`: the node was given an address.
+    """Return whether a firewall probably keeps this machine alone, so that people are told.
 
     One connection is enough for the farm to work. A member that this machine could dial is missing
-    for another reason. A firewall with unknown rules is only named if a machine is expected.
+    for another reason. A firewall with unknown rules is only named if another machine is expected:
+    a member, or with `joins` a machine whose address the node was given.
     """
     if firewall.allows or evidence.is_open or any(one.online for one in others):
         return False

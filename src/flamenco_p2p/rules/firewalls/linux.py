@@ -16,12 +16,12 @@ _DROPS: Final = ("drop", "reject")
 
 
 class _Syntax(NamedTuple):
-    """The patterns for a rule's verdict and for its conditions."""
+    """The regular expressions for a firewall rule's verdict and for its conditions."""
 
     verdict: str
     ports: str
     adapter: str
-    always: str  # true for each new TCP connection
+    always: str  # This matches conditions that every new TCP connection meets.
     never: str
 
 
@@ -42,7 +42,10 @@ _IPTABLES: Final = _Syntax(
 
 
 def read_nftables(ruleset: str, adapter: str, port: int) -> Firewall | None:
-    """Judge what `nft list ruleset` prints; return None if it drops no such connections."""
+    """Judge a new connection to `port` by the output of `nft list ruleset`.
+
+    Return None if no rule drops such connections.
+    """
     found = []
     for table in re.split(r"(?m)^table ", re.sub(r"#.*", "", ruleset)):
         if table.startswith(("ip6 ", "arp ", "bridge ")):
@@ -53,11 +56,14 @@ def read_nftables(ruleset: str, adapter: str, port: int) -> Firewall | None:
                 if "policy drop" in chain:
                     rules.append("drop")
                 found.append(_read_chain("nftables", rules, adapter, port))
-    return strictest(found)  # a packet has to pass all chains
+    return strictest(found)  # A packet has to pass all chains.
 
 
 def read_iptables(listing: str, adapter: str, port: int) -> Firewall | None:
-    """Judge what `iptables -S INPUT` prints; return None if it drops no such connections."""
+    """Judge a new connection to `port` by the output of `iptables -S INPUT`.
+
+    Return None if no rule drops such connections.
+    """
     rules = listing.splitlines()
     if "-P INPUT DROP" in rules:
         rules.append("-j DROP")
@@ -65,7 +71,11 @@ def read_iptables(listing: str, adapter: str, port: int) -> Firewall | None:
 
 
 def read_ufw(defaults: str, user_rules: str, adapter: str, port: int) -> Firewall | None:
-    """Judge an enabled ufw by /etc/default/ufw and its user.rules, which are "" if unreadable."""
+    """Judge a new connection to `port` by the files of an enabled ufw.
+
+    `defaults` is the text of /etc/default/ufw, and `user_rules` that of user.rules; a file that
+    cannot be read is "".
+    """
     rules = [line for line in user_rules.splitlines() if line.startswith("-A ufw-user-input ")]
     if not re.search(r'(?m)^DEFAULT_INPUT_POLICY="?ACCEPT', defaults):
         if not user_rules:
@@ -75,7 +85,10 @@ def read_ufw(defaults: str, user_rules: str, adapter: str, port: int) -> Firewal
 
 
 def read_firewalld(listing: str, zone: str, port: int) -> Firewall:
-    """Judge what `firewall-cmd --list-all` prints for a zone, which is "" if it is unreadable."""
+    """Judge a new connection to `port` by the output of `firewall-cmd --list-all`.
+
+    `listing` is that output for `zone`, or "" if it cannot be read.
+    """
     fields = dict(re.findall(r"(?m)^ +(\w+): *(.*)", listing))
     ranges = re.findall(r"(\S+)/tcp", fields.get("ports", ""))
     allows: bool | None = False
@@ -89,7 +102,10 @@ def read_firewalld(listing: str, zone: str, port: int) -> Firewall:
 def _read_chain(
     kind: FirewallKind, rules: Iterable[str], adapter: str, port: int
 ) -> Firewall | None:
-    """Find the first rule that drops the connection, and ask whether one before accepts it."""
+    """Judge a chain of rules: find the first that drops the connection; None if there is none.
+
+    The firewall still allows the connection if an earlier rule accepts it.
+    """
     syntax = _NFTABLES if kind == "nftables" else _IPTABLES
     allows: bool | None = False
     for rule in rules:
@@ -108,7 +124,7 @@ def _read_chain(
 
 
 def _applies(conditions: str, syntax: _Syntax, adapter: str, port: int) -> bool | None:
-    """Return whether the connection meets a rule's conditions; None if one is not understood."""
+    """Return whether the connection meets a rule's conditions; None if that cannot be told."""
     if re.search(syntax.never, conditions):
         return False
     if (named := re.search(syntax.adapter, conditions)) and named[1] != adapter:

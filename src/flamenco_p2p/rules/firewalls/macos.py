@@ -9,15 +9,15 @@ from msgspec.structs import replace
 
 from flamenco_p2p.rules.firewalls.state import Firewall
 
-FIRST_THAT_ASKS: Final = 15  # for the permission Local Network
+FIRST_THAT_ASKS: Final = 15  # From this version on, macOS asks for the permission “Local Network”.
 _STATE: Final = re.compile(r"State = (\d)")
 _APP: Final = re.compile(r"^\s*\d+\s*:\s*(/.*?)\s*\n\s*\(\s*(Allow|Block)\b", re.MULTILINE)
 
 
 def read_macos_firewall(state: str, apps: str, program: str) -> tuple[Firewall, ...] | None:
-    """Return macOS' firewall if it is active; None if its state is unknown.
+    """Return macOS' firewall in a tuple, which is empty if it is off; None if that is unknown.
 
-    `state`, `apps`: what `socketfilterfw` prints for --getglobalstate and --listapps.
+    `state` and `apps` are what `socketfilterfw` prints for --getglobalstate and --listapps.
     """
     states = _STATE.findall(state)
     if not states:
@@ -30,10 +30,12 @@ def read_macos_firewall(state: str, apps: str, program: str) -> tuple[Firewall, 
     actions = {
         action
         for path, action in _APP.findall(apps)
-        if program == path or program.startswith(f"{path}/")  # in an .app
+        # The program may lie inside a listed .app folder.
+        if program == path or program.startswith(f"{path}/")
     }
     if "Block" in actions:
         return (replace(firewall, allows=False, cause="program blocked"),)
     if "Allow" in actions:
         return (replace(firewall, allows=True),)
-    return (replace(firewall, cause="program not allowed"),)  # signed programs need no entry
+    # `allows` stays unknown, as signed programs need no entry in the list.
+    return (replace(firewall, cause="program not allowed"),)

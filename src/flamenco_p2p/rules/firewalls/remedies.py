@@ -12,7 +12,10 @@ MDNS_PORT: Final = 5353
 
 
 def opening_commands(firewall: Firewall, tcp: int, udp: Sequence[int]) -> tuple[str, ...]:
-    """Return the lines for an administrator's shell; none if no command opens this firewall."""
+    """Return the commands with which an administrator opens these ports in a firewall.
+
+    The result is empty if no command can do that.
+    """
     if firewall.cause == "all is blocked":
         return ()
     ports = (f"{tcp}/tcp", *(f"{port}/udp" for port in udp))
@@ -31,7 +34,8 @@ def opening_commands(firewall: Firewall, tcp: int, udp: Sequence[int]) -> tuple[
         case "nftables" | "other":
             return ()
         case "Windows Firewall":
-            # Windows calls most home networks public. The node itself closes on foreign ones.
+            # The rule holds for all profiles, as Windows calls most home networks public. The node
+            # itself closes on foreign networks.
             netsh, program = "netsh advfirewall firewall", f'program="{firewall.program}"'
             return (
                 f"{netsh} delete rule name=all dir=in {program}",
@@ -44,7 +48,7 @@ def opening_commands(firewall: Firewall, tcp: int, udp: Sequence[int]) -> tuple[
 
 
 def firewall_remedy(firewall: Firewall, tcp: int, udp: Sequence[int]) -> str:
-    """Return a line of advice, and then a line for each command."""
+    """Return how to open a firewall: a line of advice, and then a line for each command."""
     return "\n".join((_advice(firewall, tcp, udp), *opening_commands(firewall, tcp, udp)))
 
 

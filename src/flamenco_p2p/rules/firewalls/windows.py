@@ -1,4 +1,4 @@
-"""Judge Windows' firewall by its registry values; the output of netsh is translated."""
+"""Judge Windows' firewall by its registry values, since the output of netsh is localised."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _PRODUCT_IS_ON: Final = 0x1000
 def other_firewalls(listing: str, program: str) -> list[Firewall]:
     """Return the active firewalls of other makers that Windows Security lists.
 
-    Such a product takes over from Windows' own firewall, and nothing tells its rules.
+    Such a product takes over from Windows' own firewall, and its rules cannot be read.
     """
     return [
         Firewall(kind="other", product=name.strip(), program=program)
@@ -38,9 +38,9 @@ def parse_profiles(listing: str) -> dict[str, str]:
 def read_profile(
     profile: str, settings: Mapping[str, object], rules: Iterable[str], program: str, port: int
 ) -> Firewall | None:
-    """Return the firewall on Domain, Private or Public networks; None if it is off there.
+    """Judge Windows' firewall for one profile (Domain, Private or Public); None if it is off.
 
-    `settings` and `rules` are as in the registry, with variables replaced.
+    `settings` and `rules` are as in the registry, with environment variables replaced.
     """
     if not settings.get("EnableFirewall", 1):
         return None
@@ -52,7 +52,7 @@ def read_profile(
     cause: FirewallCause | None = None
     if settings.get("DoNotAllowExceptions"):
         cause = "all is blocked"
-    elif "Block" in actions:  # has priority over "Allow"
+    elif "Block" in actions:  # A rule that blocks has priority over one that allows.
         cause = "program blocked"
     elif "Allow" not in actions and settings.get("DefaultInboundAction", 1):
         cause = "program not allowed"
@@ -62,9 +62,9 @@ def read_profile(
 def firewall_on(
     adapters: Iterable[str], profiles: Mapping[str, str], by_profile: Mapping[str, Firewall | None]
 ) -> Firewall | None:
-    """Return the firewall of the strictest of these adapters; None if it is off on all.
+    """Return the strictest firewall on any of these adapters; None if it is off on all.
 
-    `profiles` are by adapter. An adapter without one may be private or public.
+    `profiles` maps adapters to their profiles. An unlisted adapter may be private or public.
     """
     found = [
         by_profile[profiles[name]] if name in profiles else _on_unknown_profile(by_profile)
@@ -82,7 +82,7 @@ def _on_unknown_profile(by_profile: Mapping[str, Firewall | None]) -> Firewall |
 
 
 class _Rule:
-    """A rule of Windows: `v2.31|Action=Allow|Dir=In|…`. A missing field matches anything."""
+    """A rule of Windows' firewall: `v2.31|Action=Allow|Dir=In|…`. A missing field matches all."""
 
     def __init__(self, text: str) -> None:
         self._fields: dict[str, list[str]] = {}

@@ -1,8 +1,9 @@
 """Keep a job from replacing files before its test frames are approved.
 
-The tasks after its task of the type `pause` are held. They cannot depend on it instead:
-re-rendering a test frame would then repeat the whole job, and such tasks form no batches.
-While test frames are repeated, the later tasks of any job are held.
+The tasks that follow the job's task of the type `pause` are held back. They cannot depend on the
+pause instead: re-rendering a test frame would then repeat the whole job, and tasks with
+dependencies form no batches. While test frames are repeated, the later tasks are held back even in
+a job that replaces no files.
 """
 
 from __future__ import annotations
@@ -25,7 +26,10 @@ NOT_APPROVED: Final = Reason(
 
 
 def holds_later_tasks(job: Job) -> bool:
-    """Return whether a job replaces files. In others, free machines may work ahead."""
+    """Return whether a job's later tasks wait for approval, because the job replaces files.
+
+    In other jobs, free machines may work ahead.
+    """
     return bool(json.decode(job.spec.settings).get("overwrite"))
 
 
@@ -36,13 +40,13 @@ def is_in_review(job: Job) -> bool:
 
 
 class ReviewedTask(NamedTuple):
-    no: int  # of a task that renders test frames
-    pause: int  # the number of the pause that depends on it
+    no: int  # The number of a task that renders test frames.
+    pause: int  # The number of the pause task that depends on this task.
     frames: str
 
 
 class EarlyTask(NamedTuple):
-    """A job's next pause, or a task before it that is not done."""
+    """A job's next pause task, or an unfinished task that comes before that pause."""
 
     no: int
     type: str
@@ -55,15 +59,15 @@ class EarlyTask(NamedTuple):
 
 
 class PendingPause(NamedTuple):
-    tasks: Sequence[EarlyTask]  # in order, so the pause is the last one
+    tasks: Sequence[EarlyTask]  # The tasks are in order, so the last one is the pause.
 
     @property
     def no(self) -> int:
-        """The number of the pause; no task with a greater one may start."""
+        """The number of the pause task; no task with a greater number may start."""
         return self.tasks[-1].no
 
     def holds(self, job: Job) -> bool:
-        """Return whether its job's later tasks wait for it."""
+        """Return whether the job's later tasks must wait for this pause."""
         return self.tasks[-1].repeats_test or holds_later_tasks(job)
 
     @property
@@ -72,7 +76,10 @@ class PendingPause(NamedTuple):
 
 
 def pending_pause(tasks: Sequence[EarlyTask]) -> PendingPause | None:
-    """Return the pause that holds later tasks; None if there is none, or if it depends on them."""
+    """Return the pause that holds a job's later tasks back, given the open tasks up to it.
+
+    Return None if there is no pause, or if it depends on later tasks, which must then run.
+    """
     pause = PendingPause(tasks)
     is_open = pause.is_stuck and all(one.state == TaskState.WAITING for one in tasks)
     return None if is_open else pause

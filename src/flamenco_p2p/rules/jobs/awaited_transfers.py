@@ -34,7 +34,7 @@ def late_results_notice(job: JobId, late: LateResults) -> Notice:
 
 
 def stalled_delivery_note(titles: Iterable[str], receiver: str, holders: Sequence[str]) -> str:
-    """Return a sentence for places that are not about one job, such as the farm's status."""
+    """Return a sentence about undelivered results of several jobs, as for the farm's status."""
     jobs = join_names([f"“{title}”" for title in dict.fromkeys(titles)], 3)
     return (
         f"Some results of {jobs} are not in their folder yet, "
@@ -43,7 +43,10 @@ def stalled_delivery_note(titles: Iterable[str], receiver: str, holders: Sequenc
 
 
 def delivered_summary(summary: JobSummary, late: LateResults | None) -> JobSummary | None:
-    """Return what has arrived of a job that would otherwise look finished; else None."""
+    """Return a summary that counts only delivered results, if the job would look finished.
+
+    Return None if no results are late, or if the job is still rendering anyway.
+    """
     is_done = summary.state is JobState.DONE
     if late is None or not (is_done or summary.done >= summary.total):
         return None

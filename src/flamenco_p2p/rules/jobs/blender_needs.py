@@ -1,7 +1,7 @@
 """What a job needs of a worker's Blender: its version, and the devices that the scene uses.
 
-Needs of devices only grow, and of two chosen Blenders the later one counts, so those of two
-branches of history can be joined.
+A job's needs of devices only grow, and of two choices of a Blender the later one counts. So the
+needs from two parts of a split farm can be merged.
 """
 
 from __future__ import annotations
@@ -23,11 +23,14 @@ from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, JobSpec, overridd
 from flamenco_p2p.farm.workers import InstalledBlender, Worker
 
 BEST_BLENDER: Final = ("blender", "blender.exe")
-"""They stand for the best Blender for the job; a person may choose another program instead."""
+"""These names mean the best Blender for the job; any other is a program that a person chose."""
 
 
 def version_fits(need: BlenderNeed | None, blender: InstalledBlender) -> bool:
-    """An older Blender never fits: it fails or crashes on newer files."""
+    """Return whether a Blender's version suits a job.
+
+    A Blender that is older than the file never does: it fails or crashes on newer files.
+    """
     if need is None:
         return True
     wanted, series = (need.major, need.minor), (blender.major, blender.minor)
@@ -37,10 +40,10 @@ def version_fits(need: BlenderNeed | None, blender: InstalledBlender) -> bool:
 
 
 def device_fits(need: DeviceNeed, blender: InstalledBlender) -> bool:
-    """Return whether a Blender can render with the devices that the job needs, if that is known.
+    """Return whether a Blender has the devices that a job needs; True while they are unknown.
 
-    Processors that are allowed replace a card. If the scene needs none, people want every machine
-    with enough memory and all features to try.
+    If the job allows processors, they replace a graphics card. If its scene does not ask for a card
+    either, every machine with enough memory and all features may try.
     """
     if f"{blender.major}.{blender.minor}" in need.unfit:
         return False
@@ -67,7 +70,7 @@ def platform_fits(need: DeviceNeed, platform: str) -> bool:
 
 
 def lacking_features(spec: JobSpec, installed: Sequence[InstalledBlender]) -> tuple[str, ...]:
-    """Return the features that the job needs and that a worker lacks; none if one Blender fits."""
+    """Return the features that a job needs and a worker lacks; empty if a Blender has them all."""
     need = _need_with_overrides(spec)
     lacking = [
         () if one.devices is UNSET else one.devices.lacking_for(need)
@@ -78,7 +81,7 @@ def lacking_features(spec: JobSpec, installed: Sequence[InstalledBlender]) -> tu
 
 
 def blender_fits(spec: JobSpec, installed: Sequence[InstalledBlender]) -> bool:
-    """Return whether one of a worker's Blenders can render the job. If none is known, it may."""
+    """Return whether one of a worker's Blenders can render the job; True if it lists none."""
     return any_fits(spec.blender, _need_with_overrides(spec), installed)
 
 
@@ -100,7 +103,7 @@ def _need_with_overrides(spec: JobSpec) -> DeviceNeed:
 
 
 def has_drawing_card(spec: JobSpec, workers: Iterable[Worker]) -> bool:
-    """Return whether a machine that suits a job, on or off, is known to draw with a card."""
+    """Return whether any machine that suits a job, even if off, runs EEVEE on a graphics card."""
     suitable = (
         one
         for one in workers
@@ -113,7 +116,7 @@ def has_drawing_card(spec: JobSpec, workers: Iterable[Worker]) -> bool:
 
 
 def with_overridden_engine(need: DeviceNeed, overrides: Mapping[str, object]) -> DeviceNeed:
-    """Return a scene's need with the engine that an override chooses, instead of its own."""
+    """Return a scene's need of devices, adapted to the render engine that an override chooses."""
     if not (engine := overridden_engine(overrides)):
         return need
     draws = engine.removeprefix("BLENDER_").startswith(("EEVEE", "WORKBENCH"))
@@ -139,9 +142,10 @@ def join_device_needs(one: DeviceNeed, other: DeviceNeed) -> DeviceNeed:
 
 
 def common_device_need(one: DeviceNeed, other: DeviceNeed) -> DeviceNeed:
-    """Return what both of two machines say that a scene needs.
+    """Return the needs of a scene on which the reports of two machines agree.
 
-    That they lack something in the same Blender says little: others may have another build of it.
+    `unfit` is dropped: even if a Blender version lacks something on both machines, other machines
+    may have another build of it.
     """
     return DeviceNeed(
         gpu=one.gpu and other.gpu,

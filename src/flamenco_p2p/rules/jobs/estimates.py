@@ -1,11 +1,13 @@
 """The times of a job: how long its steps take, when a task has stalled, and how much was rendering.
 
-The usual time is the mean of the half in the middle, so that one frame that took all night does not
-distort it. The quick and the slow one lie as far from it as the finished tasks differ, and closer
-the more of them there are. `rules/queue/forecast` makes estimates of this.
+The usual time of a step is the mean of the middle half of the finished tasks, so that one frame
+that took all night does not distort it. The quick and the slow estimate lie as far from the usual
+time as the finished tasks differ, and closer the more of them there are. `rules/queue/forecast`
+makes a job's estimate from these.
 
-Steps, log lines and the samples of a slow frame are signs of life; a program that hangs gives none.
-No task counts as stalled in its first ten minutes, or before a few tasks of its job are finished.
+Steps, log lines and the samples of a slow frame are signs of life; a program that hangs gives no
+such sign. No task counts as stalled in its first ten minutes, or before a few tasks of its job are
+finished.
 """
 
 from __future__ import annotations
@@ -25,18 +27,18 @@ from flamenco_p2p.farm.notices import Notice, errors
 from flamenco_p2p.rules.units import describe_duration
 
 _MIN_SHARE: Final = 100
-"""At least one in this many tasks must be finished: the first frames are often the quickest."""
+"""An estimate needs one in this many tasks finished: the first frames are often the quickest."""
 
 FAILING: Final = 2
 """After this many failed attempts in a row, a job gets no estimate."""
 
 _LEAST_SPREAD: Final = 0.2
-"""How much frames may differ although the finished ones do not, as a share of their time."""
+"""Frames are assumed to differ by this share of their time, even if finished ones are equal."""
 
 _UNCERTAINTY: Final = 2.0
 """The factor by which a job may differ from its first frames, or from the previous job."""
 
-_STARTING_S: Final = 10.0  # of Blender, with its file
+_STARTING_S: Final = 10.0  # Starting Blender and opening a file is assumed to take this long.
 
 MIN_FINISHED_TASKS: Final = 3
 MINUTE_MS: Final = 60_000
@@ -48,9 +50,9 @@ SLOW_FACTOR: Final = 5
 PHASES: Final = (
     TimeUse.RENDERING, TimeUse.STARTING, TimeUse.REOPENING, TimeUse.COPYING, TimeUse.SAVING,
 )  # fmt: skip
-"""Of tasks that render, by their names in `farm.completion.TaskTimes`."""
-_NEGLIGIBLE: Final = 0.01  # as a share: does not change the percentage that people see
-_HIGH_SHARE: Final = 0.75  # with this much rendering, no advice is needed
+"""The phases of a rendering task; they are named as in `farm.completion.TaskTimes`."""
+_NEGLIGIBLE: Final = 0.01  # This share of the time does not change the percentage that people see.
+_HIGH_SHARE: Final = 0.75  # If this share of the time was rendering, no advice is needed.
 _WORTH_ADVICE_S: Final = 60.0
 _WORTH_ADVICE: Final = 0.1
 _WITHOUT_ADVICE: Final = (TimeUse.RENDERING, TimeUse.REST, TimeUse.UNKNOWN)
@@ -80,7 +82,10 @@ class TaskDuration(Struct, frozen=True):
 
 
 class StepEstimate(NamedTuple):
-    """Seconds per step. `is_reliable`: the usual time may be shown."""
+    """How many seconds a step of a job takes: at best, usually and at worst.
+
+    The usual time may only be shown to people if it `is_reliable`.
+    """
 
     quick: float
     usual: float
@@ -94,7 +99,7 @@ class StepEstimate(NamedTuple):
 
 
 def is_reliable(tally: Tally) -> bool:
-    """Return whether enough of a job's tasks are finished to know how long the others take."""
+    """Return whether enough of a job's tasks are finished to know how long the rest will take."""
     done, total = tally.done, tally.total
     return done >= min(MIN_FINISHED_TASKS, max(1, total - 1)) and done * _MIN_SHARE >= total
 
@@ -103,22 +108,25 @@ def estimate_step(
     tally: Tally, own: Sequence[TaskDuration], earlier: Sequence[TaskDuration] = (),
     workers: Collection[WorkerId] = (),
 ) -> StepEstimate | None:  # fmt: skip
-    """Return a job's time per step from its finished tasks, or from the previous job of its file.
+    """Estimate a job's time per step; return None if nothing is known.
 
-    `workers`: those that render the rest.
+    `own` are the job's finished tasks, and `earlier` those of the previous job of its file, which
+    count until the job has enough of its own. `workers` are the workers that render the rest.
     """
     if own and is_reliable(tally):
         return _estimate_on(workers, own)
     if not own and not earlier:
         return None
     if own and earlier and _estimate(own).usual * _UNCERTAINTY < _estimate(earlier).usual:
-        earlier = ()  # its file has changed; slower first frames may only include Blender's start
+        # Much faster frames show that the file has changed. Slower ones prove nothing, as they may
+        # only include Blender's start.
+        earlier = ()
     quick, usual, slow, _ = _estimate(earlier) if earlier else _estimate_on(workers, own)
     return StepEstimate(quick / _UNCERTAINTY, usual, slow * _UNCERTAINTY, is_reliable=bool(earlier))
 
 
 def is_slower_than(earlier: Sequence[TaskDuration], steps_s: Sequence[float]) -> bool:
-    """Return whether a job's first steps show that the previous job of its file was lighter."""
+    """Return whether a job's first steps took far longer than the `earlier` job's steps did."""
     return bool(steps_s) and median(steps_s) > _UNCERTAINTY * _estimate(earlier).usual + _STARTING_S
 
 
@@ -129,12 +137,15 @@ def failing_estimate(failed_in_a_row: int) -> JobEstimate | None:
 
 
 def _estimate_on(workers: Collection[WorkerId], sample: Sequence[TaskDuration]) -> StepEstimate:
-    """Return the time per step at which as many equal machines would get as far as these."""
+    """Return the average time per step on these workers, each by its own speed in `sample`.
+
+    As many equal machines with this time would get as far as these workers do.
+    """
     step_time, by_worker = _estimate(sample), defaultdict[bytes, list[TaskDuration]](list)
     for one in sample:
         by_worker[one.worker].append(one)
     usual = [
-        # A machine's first frame includes the start of Blender.
+        # With few tasks, take the low median: a machine's first frame includes Blender's start.
         _estimate(own).usual if own[MIN_FINISHED_TASKS:] else median_low(one.step_s for one in own)
         for own in (by_worker.get(worker) for worker in workers)
         if own
@@ -159,8 +170,8 @@ def _estimate(sample: Sequence[TaskDuration]) -> StepEstimate:
 def remaining_work(job: Job, running: Sequence[int]) -> tuple[int, int]:
     """Return how many steps and tasks of a job are still to be done.
 
-    Failed and canceled tasks do not count; they are assumed to be as large as the others.
-    `running`: the steps left of each running task. Small tasks beside a long one count in part.
+    Failed and canceled tasks do not count; they are assumed to be as large as the other tasks.
+    `running` has the steps left of each running task. Small tasks beside a long one count in part.
     """
     undone = job.tally.total - job.tally.done
     tasks = undone - job.tally.failed - job.tally.canceled
@@ -170,14 +181,20 @@ def remaining_work(job: Job, running: Sequence[int]) -> tuple[int, int]:
 
 
 def silence_timeout(*, silent_ms: int, limit_ms: int) -> Notice | None:
-    """Return why a silent attempt has timed out, if it has. `limit_ms` 0: it never does."""
+    """Return the error for an attempt that was silent for too long, or None.
+
+    A `limit_ms` of 0 means no limit.
+    """
     if limit_ms == 0 or silent_ms < limit_ms:
         return None
     return Notice(errors.SILENT, {"time": describe_duration(limit_ms)})
 
 
 def run_time_limit(*, ran_ms: int, limit_ms: int) -> Notice | None:
-    """Return why an attempt has run for too long, if it has. `limit_ms` 0: there is no limit."""
+    """Return the error for an attempt that has run for too long, or None.
+
+    A `limit_ms` of 0 means no limit.
+    """
     if limit_ms == 0 or ran_ms < limit_ms:
         return None
     ran, limit = describe_duration(ran_ms), describe_duration(limit_ms)
@@ -185,9 +202,9 @@ def run_time_limit(*, ran_ms: int, limit_ms: int) -> Notice | None:
 
 
 def usual_step_ms(finished_tasks: Sequence[TaskDuration], *, has_holds: bool = False) -> int:
-    """Return how long a step usually takes, in milliseconds; 0: too few tasks are finished.
+    """Return how long a step usually takes, in milliseconds; 0 if too few tasks are finished.
 
-    A job with holds may never have more than one render.
+    With `has_holds`, one task is enough: a job whose frames are copies may render only once.
     """
     if len(finished_tasks) < (1 if has_holds else MIN_FINISHED_TASKS):
         return 0
@@ -195,7 +212,10 @@ def usual_step_ms(finished_tasks: Sequence[TaskDuration], *, has_holds: bool = F
 
 
 def suspicious_reason(*, silent_ms: int, ran_ms: int, steps_done: int, usual_ms: int) -> str:
-    """Return why people should look at an attempt, or "". `usual_ms`: see `usual_step_ms`."""
+    """Return why an attempt looks too silent or too slow, so that people should look; or "".
+
+    `usual_ms` is the usual time of a step, or 0 if that is unknown.
+    """
     if silent_ms >= max(MIN_SUSPICIOUS_MS, SILENT_FACTOR * usual_ms) and (
         usual_ms or silent_ms >= MIN_STALLED_MS
     ):
@@ -213,10 +233,11 @@ def stalled_reason(
     finished_tasks: Sequence[TaskDuration],
     factor: int,
 ) -> Notice | None:
-    """Return why an attempt counts as stalled, if it does. `factor` 0: it never does.
+    """Return the error for an attempt that has stalled, or None.
 
-    `silent_ms`: since its start or its last sign of life. `finished_tasks`: of the same type in the
-    same job.
+    It has stalled after `factor` times the usual time of a step without a sign of life; a factor of
+    0 means never. `silent_ms` counts from its start or its last sign of life. `finished_tasks` are
+    those of the same type in the same job.
     """
     if factor == 0 or silent_ms < MIN_STALLED_MS or len(finished_tasks) < MIN_FINISHED_TASKS:
         return None
@@ -232,8 +253,9 @@ def stalled_reason(
 def is_slow(*, ran_ms: int, steps_done: int, steps_total: int, usual_ms: int) -> bool:
     """Return whether another worker would probably complete a task earlier.
 
-    `usual_ms`: for a step; 0: unknown. Without a finished step, nobody knows how long the task
-    will go on; then half of its time has probably passed.
+    `usual_ms` is the usual time of a step, or 0 if that is unknown. Before its first step is
+    finished, nobody knows how long the task will go on; half of its time is then assumed to have
+    passed.
     """
     whole_ms = usual_ms * steps_total
     if not usual_ms or ran_ms < _TIMES_THE_USUAL * whole_ms + _PATIENCE_MS:
@@ -245,10 +267,10 @@ def is_slow(*, ran_ms: int, steps_done: int, steps_total: int, usual_ms: int) ->
 def split_phases(
     uses: Mapping[TimeUse, float], phases: Mapping[TimeUse, float]
 ) -> dict[TimeUse, float]:
-    """Return `uses` with the measured phases taken out of `REST`, which has their time, too.
+    """Return a job's uses of machine time, with the measured phases split off from `REST`.
 
-    A task may begin while the results of the previous one are being saved, so the phases may add up
-    to more than the time. Then rendering comes first.
+    A task may begin while the results of the previous task are being saved, so the phases may add
+    up to more than `REST` has. Rendering is then counted first.
     """
     if TimeUse.REST not in uses:
         return dict(uses)
@@ -263,10 +285,13 @@ def split_phases(
 def rendering_report(
     time: MachineTime, worker_name: Callable[[WorkerId], str], *, is_running: bool = False
 ) -> RenderingReport | None:
-    """`is_running`: some attempts count in the machine time, but have no uses yet."""
+    """Return which share of a job's machine time was rendering, with advice if it is low.
+
+    `is_running` says that some attempts count in the machine time, but have reported no uses yet.
+    """
     total, rendering = sum(time.uses.values()), time.uses.get(TimeUse.RENDERING, 0.0)
     if not rendering or time.uses.get(TimeUse.UNKNOWN, 0.0) > _NEGLIGIBLE * total:
-        return None  # no task renders, or Flamenco's own workers did
+        return None  # No task has rendered, or Flamenco's own workers did, which report no times.
     share = rendering / total
     others = {use: time.uses[use] for use in time.uses if use not in _WITHOUT_ADVICE}
     use = max(others, key=others.__getitem__, default=None)

@@ -41,7 +41,11 @@ class Preview(NamedTuple):
 
 
 class JobVideos(NamedTuple):
-    """`has_own`: the job's type makes a final video. `final`: the requested one, if any."""
+    """The video tasks of a job.
+
+    `has_own` is true if the job's type makes a final video itself. `final` is the state of the
+    final video that a person has requested, if any.
+    """
 
     preview: Preview | None = None
     has_own: bool = False
@@ -53,14 +57,20 @@ class JobVideos(NamedTuple):
 
 
 def is_made(final: FrameState | None) -> bool:
-    """Return whether its task has made a video. One that fails or is canceled is completed, too."""
+    """Return whether the task for a final video has really made a video.
+
+    The task also counts as completed if it has failed or was canceled.
+    """
     if final is None or final.attempt is None:
         return False
     return all(one.code != NO_FINAL_VIDEO for one in final.completion.notices)
 
 
 def read_preview(no: int, priority: int, commands: bytes) -> Preview | None:
-    """Return None if a task does more than join frames; a final video would lack the rest."""
+    """Return a task as a `Preview` if its only command joins frames into a video, else None.
+
+    A final video would lack the effect of any other command.
+    """
     match msgspec.json.decode(commands):
         case [{"name": name, "parameters": {"inputGlob": str(), "outputFile": str()} as values}]:
             return Preview(no, priority, values) if name == VIDEO_COMMAND else None
@@ -75,21 +85,25 @@ def is_offered(job: Job, videos: JobVideos) -> bool:
 
 
 def is_last_task(job: Job, videos: JobVideos) -> bool:
-    """Return whether a job is finished but for its final video."""
+    """Return whether a job is finished except for its final video."""
     is_open = videos.final is not None and videos.final.state is not TaskState.DONE
     return is_open and job.tally.done == job.tally.total - 1
 
 
 def can_make(worker: Worker, nodes: Iterable[NodeView]) -> bool:
-    """Return whether a worker knows final videos: only those of nodes at the farm's level do.
+    """Return whether a worker can make final videos; its node must be at the farm's level.
 
-    Flamenco's workers and older ones would make another preview, over any file with its name.
+    Flamenco's workers and older ones would make another preview, and overwrite any file with that
+    name.
     """
     return any(node.id == worker.node and node.role != "guest" for node in nodes)
 
 
 def require_possible(job: Job, videos: JobVideos) -> Preview:
-    """Return the preview that a final video follows. Raises `Refused` and `Conflict`."""
+    """Check that a job can get a final video, and return its preview task.
+
+    Raises `Refused` and `Conflict`.
+    """
     if videos.has_own:
         raise Refused(
             "The job renders the scene's own video, which is final.",
@@ -124,13 +138,13 @@ def task_page(job: Job, preview: Preview) -> TaskPage:
 
 
 def _original_frames(pattern: str, job: Job) -> str:
-    """Return the pattern of the frames themselves: a preview may use the JPEG beside each EXR."""
+    """Return the file pattern of a job's frames; a preview may use the JPEG beside each EXR."""
     is_exr = msgspec.json.decode(job.spec.settings).get("image_file_extension") == ".exr"
     return pattern.removesuffix(".jpg") + ".exr" if is_exr and pattern.endswith(".jpg") else pattern
 
 
 def replaced_frames(own: Iterable[FrameState], others: Iterable[FrameState]) -> list[int]:
-    """Return the frames of a job that another job has rendered to the same files since."""
+    """Return the frames of a job that other jobs have since rendered to the same files."""
     frames = by_frame(own)
     rendered = by_frame(one for one in others if one.worker and one.completion.skipped < one.steps)
     both = frames.keys() & rendered.keys()

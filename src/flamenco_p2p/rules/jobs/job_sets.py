@@ -1,4 +1,4 @@
-"""Sets of jobs: their state, the jobs that an action takes, and their one notification.
+"""Rules for sets of jobs: their state, which jobs an action affects, and their notification.
 
 A set has no record of its own: everything follows from its jobs.
 """
@@ -20,9 +20,9 @@ from flamenco_p2p.rules.jobs.plain_views import state_rank, states_text
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, JOB_ACTIONS, SCHEDULABLE, JobAction
 
 ARRIVAL_MS: Final = 10 * 60_000
-"""For so long after its newest job, a set expects those that are missing."""
+"""A set waits for its missing jobs this long after its newest job has arrived."""
 
-OF_SET: Final = "set"  # topics of notifications; the journal does not have them
+OF_SET: Final = "set"  # These two topics exist only in notifications, not in the stored journal.
 _OF_MEMBER: Final = "job of a set"
 _ID_DIGITS: Final = 32
 
@@ -40,25 +40,32 @@ _NEWS: Final = {
 
 
 def expected_until_ms(arrived: Sequence[Job], size: int) -> int:
-    """`arrived`: with the deleted jobs, oldest first. Return 0 if no job is to come."""
+    """Return until when a set expects more jobs to arrive; 0 if it has all `size` jobs.
+
+    `arrived` has its jobs, oldest first, including the deleted ones.
+    """
     return arrived[-1].created_ms + ARRIVAL_MS if len(arrived) < size else 0
 
 
 def affected_statuses(requested: JobStatus, present: Collection[JobStatus]) -> frozenset[JobStatus]:
-    """Return which jobs of a set get a requested status: pausing it revives no canceled one."""
+    """Return the statuses of those jobs of a set to which a requested status applies.
+
+    For example, pausing a set does not revive a canceled job.
+    """
     match JOB_ACTIONS.get(requested):
         case JobAction.PAUSE:
             return SCHEDULABLE
         case JobAction.RUN:
             return _PAUSED
-        case JobAction.REQUEUE:  # as with the frames of a job: what is missing, or else all
+        # As with a job's frames, the missing jobs are requeued; all jobs only if all are done.
+        case JobAction.REQUEUE:
             return ENDED_STATUSES if {*present} == {JobStatus.COMPLETED} else _UNSUCCESSFUL
         case _:
             return SCHEDULABLE | _PAUSED
 
 
 def stopped_as(jobs: Sequence[Job]) -> DesiredState | None:
-    """Return how people have stopped all unfinished jobs of a set; None if they have not."""
+    """Return whether people have paused or canceled a whole set; None if they have not."""
     states = [job_state(job, 0) for job in jobs]
     return _STOPPED.get(min(states, key=state_rank)) if states else None
 
@@ -72,12 +79,14 @@ def is_same_combination(one: JobSpec, other: JobSpec) -> bool:
 def with_set_entries(
     entries: Sequence[JournalEntry], sets: Sequence[Sequence[Job]], since_ms: int, now_ms: int
 ) -> list[JournalEntry]:
-    """Mark the entries about jobs of sets, and add one for each set that has stopped in this time.
+    """Prepare journal entries for notifications, so that a set is reported once, as a whole.
 
-    `sets`: the jobs of each, oldest first, with the deleted ones.
+    Entries about single jobs of sets are marked, and an entry is added for each set that has
+    stopped between `since_ms` and `now_ms`. `sets` has the jobs of each set, oldest first,
+    including the deleted ones.
     """
     members = {job.id for jobs in sets for job in jobs}
-    marked = [  # a deadline in danger cannot wait for the set's end
+    marked = [  # A deadline in danger is not marked, as it cannot wait for the set's end.
         replace(one, topic=_OF_MEMBER) if one.about in members and one.deed != "deadline" else one
         for one in entries
     ]
@@ -86,22 +95,30 @@ def with_set_entries(
 
 
 def is_unsent(entry: JournalEntry, sent: Collection[str]) -> bool:
-    """Return whether people must still be notified of an entry. `sent`: ids, in hex."""
+    """Return whether people must still be notified of a journal entry.
+
+    `sent` has the ids, in hexadecimal, of the entries that were sent.
+    """
     own = entry.id.hex()
-    if entry.topic == OF_SET:  # its id ends with a time, which goes back when a job is deleted
+    # A set's entry has an id that ends with a time, and deleting a job can make that time earlier.
+    if entry.topic == OF_SET:
         return not any(one.startswith(own[:_ID_DIGITS]) and one >= own for one in sent)
     return entry.topic != _OF_MEMBER and own not in sent
 
 
 def _set_entry(arrived: Sequence[Job], entries: Sequence[JournalEntry]) -> JournalEntry | None:
-    """Return the news of a set that has stopped, at the time when it is due."""
+    """Return the journal entry for a set that has stopped, or None if it goes on.
+
+    The entry's time is when the notification is due.
+    """
     jobs = [job for job in arrived if not job.is_deleted]
     states = [job_state(job, 0) for job in jobs]
     state = next((one for one in _NEWS if one in states), None)
     if state is None or not _has_stopped(jobs, states) or not (member := jobs[-1].spec.in_set):
         return None
     ids = {job.id for job in jobs}
-    times = [one.at_ms for one in entries if one.about in ids]  # only these date an approval
+    # Only the journal tells when a job began to wait for approval.
+    times = [one.at_ms for one in entries if one.about in ids]
     stopped_ms = max(times + [job.ended_ms or 0 for job in jobs])
     deed, verb = _NEWS[state]
     if state is JobState.DONE and states.count(state) < member.size:
@@ -116,7 +133,7 @@ def _set_entry(arrived: Sequence[Job], entries: Sequence[JournalEntry]) -> Journ
 
 
 def _has_stopped(jobs: Sequence[Job], states: Sequence[JobState]) -> bool:
-    """Return whether each job has ended, waits for approval, or waits in vain for another one."""
+    """Return whether each job has ended, waits for approval, or waits for a job that is stuck."""
     stuck = {job.id for job in jobs if job.status in _UNSUCCESSFUL}
     for job, state in zip(jobs, states, strict=True):
         if state is JobState.APPROVAL or any(one.job in stuck for one in job.conditions.after):

@@ -36,13 +36,17 @@ _NUMBERS_IN_NAME: Final = re.compile(r"\d+(?:[-.,_ ]+\d+)*")
 
 
 def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> JobSummary:
-    """`machines`: how many work on the job. `obstacle`: why none can."""
+    """Return how far a job is, and why it has failed or cannot go on.
+
+    `machines` is how many machines work on the job. `obstacle` says why no machine can.
+    """
     done, total, noun, failed, failures = job_progress(job)
     if job.status in ENDED_STATUSES:
-        machines = 0  # a worker counts for a moment after its last task
+        machines = 0  # A worker still counts as working for a moment after its last task.
     is_stopped = was_stopped(job)
     error = job.error or Notice()
-    has_failed = is_stopped or job.cause is Cause.FAILED_TASK  # else its error may be an old one
+    # Otherwise the job's error may be an old one.
+    has_failed = is_stopped or job.cause is Cause.FAILED_TASK
     is_final = has_failed and job.spec.checkout is not None and needs_new_file(error)
     failure, repair = ("", None) if obstacle is None else obstacle
     if job.error and has_failed:
@@ -75,7 +79,8 @@ def stop_text(job: Job) -> str:
 
 
 def job_state(job: Job, machines_at_work: int) -> JobState:
-    if job.status in SCHEDULABLE:  # a requeued job keeps its running tasks
+    # A requeued job keeps its running tasks, so a queued job may be rendering, too.
+    if job.status in SCHEDULABLE:
         return JobState.RENDERING if machines_at_work else JobState.WAITING
     state = _STATES.get(job.status, JobState.WAITING)
     is_paused = state in (JobState.PAUSED, JobState.PAUSING)
@@ -86,11 +91,12 @@ def headline(
     jobs: Mapping[JobState, int], machines: Collection[WorkerId], failed: int, *,
     is_paused: bool, checking: int, finishing: int, has_silent_machine: bool, undelivered: int = 0,
 ) -> str:  # fmt: skip
-    """Say what the farm does. `machines`: those at work; `failed`: jobs that need attention.
+    """Return one sentence that says what the whole farm is doing.
 
-    `checking`: how many other machines render a frame again, as may follow its job's end.
-    `finishing`: how many others work on jobs that are pausing. `undelivered`: how many completed
-    jobs wait for their results.
+    `jobs` counts the jobs in each state, and `machines` are the machines at work. `failed` counts
+    the jobs that need attention, and `undelivered` the completed jobs that wait for their results.
+    Two numbers count further machines: `checking` those that render a frame again, as may happen
+    after its job's end, and `finishing` those that work on jobs that are pausing.
     """
     if is_paused and machines:
         finish = "finishes its" if len(machines) == 1 else "finish their"
@@ -103,7 +109,8 @@ def headline(
         finish = "finishes its frame" if finishing == 1 else "finish their frames"
         others = ((checking, check), (finishing, f"{finish} before a pause"))
         return "; ".join([text, *(f"{_count(n, 'other')} {does}" for n, does in others if n)]) + "."
-    machine = "machine within reach" if has_silent_machine else "machine"  # that one may render on
+    # A machine that is out of reach may still be rendering.
+    machine = "machine within reach" if has_silent_machine else "machine"
     where = " on machines within reach" if has_silent_machine else ""
     for state, singular, plural, if_idle in (
         (JobState.PAUSING, "is pausing", "are pausing", f": no new frames start{where}"),
@@ -135,11 +142,12 @@ def task_groups(
 ) -> list[JobGroup]:
     """Group tasks whose names differ only in numbers, such as "250 times render, then a video".
 
-    Statuses are left out, so that the groups never change. `tasks`: number, name and type.
-    `dependencies`: pairs of task numbers, the earlier one first.
+    Statuses are left out, so that the groups never change. Each of the `tasks` is a number, a name
+    and a type. `dependencies` are pairs of task numbers, with the earlier task first.
     """
     keys = {no: (_NUMBERS_IN_NAME.sub("…", name), type_) for no, name, type_ in tasks}
-    if len(set(keys.values())) > MAX_GROUPS:  # the names have no pattern
+    # If the names have no pattern, tasks are grouped by their type.
+    if len(set(keys.values())) > MAX_GROUPS:
         keys = {no: (type_, type_) for no, _, type_ in tasks}
     members: dict[tuple[str, str], list[int]] = {}
     for no, key in keys.items():
@@ -166,7 +174,7 @@ def task_groups(
 
 
 def _dependency_levels(count: int, edges: Iterable[tuple[int, int]]) -> list[int]:
-    """Return how many groups must run before each group; groups may depend on each other."""
+    """Return how many groups must run before each group; the dependencies may have cycles."""
     levels = [0] * count
     for _ in range(count):
         for before, after in edges:

@@ -58,7 +58,8 @@ from flamenco_p2p.rules.jobs.worker_eligibility import PERMANENT_OBSTACLES
 from flamenco_p2p.rules.plan.kept_scenes import kept_scene_notice
 
 MAX_PRIORITY: Final = 100
-_MAY_REPAIR: Final = (*SCHEDULABLE, JobStatus.FAILED)  # a repair would resume the others
+# A repair would resume a paused or canceled job, so it is not offered for those.
+_MAY_REPAIR: Final = (*SCHEDULABLE, JobStatus.FAILED)
 _USUAL: Final = {WorkerCode.OFFLINE, WorkerCode.BUSY, WorkerCode.RUNNING, WorkerCode.FREE}
 _NAMED_IF_IN_USE: Final = {WorkerCode.IN_USE, WorkerCode.OFFLINE, WorkerCode.ASLEEP}
 _QUOTING_PYTHON: Final = (SCRIPT, SCRIPT_TO_RUN, *ADDON_ERRORS)
@@ -67,7 +68,7 @@ _SETTLED: Final = (
     codes.FINISHED_AGAIN,
     codes.RENDERED_INSTEAD,
     codes.FINAL_VIDEO,
-)  # nothing is left to do
+)  # These notices leave nothing to do, so their actions are never a job's next action.
 _WAYS_OUT: Final = {
     Code.HELD_UP: Action(ActionKind.CONTINUE, "Continue anyway"),
     Code.AFTER: Action(ActionKind.START_NOW, "Start now"),
@@ -87,34 +88,42 @@ _USUAL_ACTIONS: Final = {
 
 
 class JobFacts(Struct, frozen=True, kw_only=True):
-    """What is known about a job. Lists and events have the first six, which need no reads."""
+    """Everything that is known about a job, from which its view is made.
+
+    Lists of jobs and events fill in only the first six fields, which need no database reads.
+    """
 
     job: Job
     summary: JobSummary
     reasons: Sequence[Reason] = ()
-    had_machine: bool = False  # now, or a moment ago; also if it has ended
+    # True if a machine works on the job, or did a moment ago, even if the job has ended.
+    had_machine: bool = False
     transfers: AwaitedTransfers = AwaitedTransfers()
-    undelivered: int = 0  # files; lists only know of late ones
-    errors: Sequence[tuple[ErrorGroup, str, Repair | None]] = ()  # with what has failed for good
-    is_failing: bool = False  # its last attempts
-    evaluating: int = 0  # frames for which Blender first evaluates earlier ones
-    warnings: Sequence[Notice] | None = None  # None: only their number is shown
+    undelivered: int = 0  # The number of undelivered files; lists count only late ones.
+    # Each item has a group of errors, a text about the tasks that it has failed for good, and a
+    # repair.
+    errors: Sequence[tuple[ErrorGroup, str, Repair | None]] = ()
+    is_failing: bool = False  # True if the job's last attempts have all failed.
+    # The number of frames for which Blender is first evaluating earlier frames.
+    evaluating: int = 0
+    warnings: Sequence[Notice] | None = None  # With None, only the number of warnings is shown.
     remarks: Sequence[Notice] = ()
     holds: HoldSummary | None = None
     kept_scene: SceneReport | None = None
     kept: KeptFrames | None = None
-    finished_again: int = 0  # frames that are made from raw passes
+    finished_again: int = 0  # The number of frames that are made from raw passes, without a render.
     videos: JobVideos = JobVideos()
     earlier_results: EarlierResults | None = None
     delivery: Notice | None = None
-    follows_failure: bool = False  # a job earlier in its chain has failed, or was canceled
+    # True if a job that this one waits for, even indirectly, has failed or was canceled.
+    follows_failure: bool = False
     held_up: tuple[NamedJob, ...] = ()
     awake: Set[WorkerId] = frozenset()
-    top_priority: int = MAX_PRIORITY  # in the queue
+    top_priority: int = MAX_PRIORITY  # The highest priority in the queue.
 
     @property
     def delivered(self) -> JobSummary | None:
-        """Its summary by what has arrived, if late results are all that keeps its bar from full."""
+        """The job's summary by its delivered results, if it would otherwise look finished."""
         return delivered_summary(self.summary, self.transfers.results)
 
     @property
@@ -174,7 +183,10 @@ def next_action(actions: Iterable[Action]) -> Action | None:
 def shown(
     notice: Notice, topic: Topic, severity: Severity, *actions: Action, **more: Any
 ) -> JobNotice:
-    """Return a notice in words. `more`: other fields, also in place of the table's."""
+    """Return a notice with its words, as a job's view shows it.
+
+    `more` sets further fields of the result, or replaces words from the table of notices.
+    """
     fields = words(notice)._asdict() | more
     return JobNotice(code=notice.code, topic=topic, severity=severity, actions=actions, **fields)
 
@@ -183,7 +195,7 @@ def _retry(facts: JobFacts) -> Iterator[Action]:
     job, summary = facts.job, facts.summary
     errors = [group.example.error for group, failed, _ in facts.errors if failed]
     if job.spec.checkout and errors and all(map(needs_new_file, errors)):
-        return  # the job's copy of the file would fail again
+        return  # A retry would use the job's copy of the file, and fail again.
     if summary.can_retry and job.status not in _MAY_REPAIR:
         yield Action(ActionKind.REQUEUE, "Requeue")
     elif summary.can_retry:
@@ -192,7 +204,7 @@ def _retry(facts: JobFacts) -> Iterator[Action]:
 
 
 def _failures(facts: JobFacts) -> Iterator[JobNotice]:
-    """Yield each cause once. A repair takes the place of longer advice."""
+    """Yield one notice for each cause of failure. An offered repair replaces longer advice."""
     job, summary, error = facts.job, facts.summary, facts.job.error or Notice()
     is_stopped = bool(summary.reason) and summary.repair is None
     names_frames = any(failed for _, failed, _ in facts.errors)
@@ -228,7 +240,8 @@ def _waiting(facts: JobFacts) -> Iterator[JobNotice]:
     if summary.state is JobState.WAITING and summary.repair:
         notice = said(summary.failure, codes.UNRENDERABLE)
         yield shown(notice, Topic.FAILURE, Severity.ERROR, *_repairs(summary.repair))
-        reasons = [one for one in reasons if not one.workers]  # it explains the machines
+        # The notice above already explains why no machine can render.
+        reasons = [one for one in reasons if not one.workers]
     if stalled := facts.transfers.machines:
         yield shown(stalled_machines_notice(stalled), Topic.WAITING, Severity.INFO)
         reasons = [one for one in reasons if one.code is not Code.NO_FILES]
@@ -282,7 +295,7 @@ def _ways_out(facts: JobFacts, reason: Reason) -> list[Action]:
     if code is Code.NOT_AWAKE and (asleep := kept_by(WorkerCode.ASLEEP)):
         actions.append(_for_machines(ActionKind.WAKE, "Wake", asleep))
     if code is Code.NO_TAG:
-        if job.spec.worker_tag is not None:  # else it is deleted
+        if job.spec.worker_tag is not None:  # Without this, the job's tag has been deleted.
             first = min(kept_by(WorkerCode.TAG), key=lambda one: one.id not in facts.awake)
             actions.append(_for_machines(ActionKind.TAG_MACHINE, "Tag", [first]))
         actions.append(Action(ActionKind.REMOVE_TAG, "Allow all machines"))

@@ -17,35 +17,41 @@ from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 
-STRAY_WAIT_MS: Final = 30_000  # after a merge, workers ask within seconds whether they may go on
-BEGINS_WITHIN_MS: Final = 5000  # a worker may begin a task this long after it was last heard
+# An attempt that a merge left without a lease stays open this long, as its worker asks within
+# seconds whether it may go on.
+STRAY_WAIT_MS: Final = 30_000
+BEGINS_WITHIN_MS: Final = 5000  # A worker may begin a task this long after it was last heard.
 _WENT_ON: Final = "It went on while the farm was split, until its machine was reached again"
 
 
 class Missed(NamedTuple):
-    """The worker asks for work although it has this lease: it has restarted, or lost the answer."""
+    """A worker asks for work although it has been given this task.
+
+    It has restarted, or the answer with the task was lost.
+    """
 
     has_restarted: bool
-    is_next: bool  # it would begin its other leases only afterwards
+    is_next: bool  # True if this task is the first that the worker would begin.
     steps_done: int
     steps_total: int
     heard_ms: int
 
 
 class Running(NamedTuple):
-    """The worker is at the attempt without a lease."""
+    """A worker is working on an attempt for which the farm has no lease."""
 
-    since_ms: int | None = None  # without a break; None: it has slept, or does not tell
+    # Since when the worker has worked without a break; None if it has slept, or does not say.
+    since_ms: int | None = None
 
 
 class Stray(NamedTuple):
-    """A merge has left the attempt open without a lease."""
+    """A merge has left an attempt open, although no worker holds a lease on it."""
 
     for_ms: int
 
 
 class Second(NamedTuple):
-    """The worker repeats a slow frame. Such an attempt is not stored."""
+    """A worker makes a second attempt at a slow frame. Such an attempt is not stored."""
 
     epoch: int
     started_ms: int
@@ -56,31 +62,38 @@ Sign = Missed | Running | Stray | Second
 
 
 class Case(NamedTuple):
-    """What the farm knows. `attempt`: None means the worker's last one at the task."""
+    """What the farm knows about a disputed attempt.
+
+    If `attempt` is None, the worker's last attempt at the task is meant.
+    """
 
     worker: WorkerId
     attempt: AttemptId | None
     task: Task
     job: Job
-    attempts: Sequence[Attempt]  # at the task, the oldest first
+    attempts: Sequence[Attempt]  # All attempts at the task, the oldest first.
     level: int
-    is_taken: bool  # any worker has the task, or is about to get it
-    leases: Collection[AttemptId]  # of the worker
-    is_busy: bool  # it has leases, or is about to get one
-    is_on_node: bool  # else it is Flamenco's
+    is_taken: bool  # True if any worker has the task, or is about to get it.
+    leases: Collection[AttemptId]  # The attempts on which the worker holds a lease.
+    is_busy: bool  # True if the worker has leases, or is about to get one.
+    is_on_node: bool  # False for one of Flamenco's own workers.
 
 
 def repairs(case: Case, sign: Sign) -> Iterator[AssignTask | HandBackTasks | ProlongAttempt]:
-    """Yield the decisions that would repair an attempt, the best first. The farm may refuse one."""
+    """Yield the decisions that would settle a disputed attempt, the best first.
+
+    The farm may refuse a decision; the next one is then tried.
+    """
     own = (one for one in reversed(case.attempts) if one.worker == case.worker)
     stored = next((one for one in own if case.attempt in (None, one.id)), None)
     match sign:
         case Second() if case.attempt and _takes_over(case, sign):
             yield _assign(case, case.attempt, started_ms=sign.started_ms)
         case _ if stored is None or (stored.id in case.leases) != isinstance(sign, Missed):
-            return  # the sign is outdated
+            return  # The farm and the worker no longer disagree.
         case Missed() if _begins_anew(case, sign):
-            # 0 would mean now; without a report, the attempt ends where it has begun.
+            # The attempt ends when the worker was last heard, but 0 would mean now. With 1, an
+            # attempt without any report ends where it has begun.
             heard_ms, why = max(1, sign.heard_ms), Notice(causes.RESTARTED)
             yield HandBackTasks(
                 worker=case.worker, attempt=stored.id, notice=why, heard_ms=heard_ms
@@ -94,7 +107,8 @@ def repairs(case: Case, sign: Sign) -> Iterator[AssignTask | HandBackTasks | Pro
                 job, no = case.task.key
                 yield ProlongAttempt(job=job, task=no, attempt=stored.id, message=_WENT_ON)
         case Stray(for_ms) if for_ms >= STRAY_WAIT_MS or not _can_resume(case, stored):
-            is_alone = case.level >= levels.STRAY_ATTEMPTS  # before, all of a worker's attempts end
+            # At older levels, handing back one attempt ends all attempts of its worker.
+            is_alone = case.level >= levels.STRAY_ATTEMPTS
             if is_alone or not case.is_busy:
                 yield HandBackTasks(worker=case.worker, attempt=stored.id if is_alone else None)
 
@@ -105,7 +119,11 @@ def _is_free(case: Case, epoch: int) -> bool:
 
 
 def _takes_over(case: Case, second: Second) -> bool:
-    """Else the task would seem to wait, and go to a third worker. A lease would lack the files."""
+    """Return whether a second attempt should become the task's regular attempt.
+
+    Otherwise a task whose first attempt is gone would seem to wait, and go to a third worker. A
+    second attempt that has sent files cannot take over, as the new lease would lack them.
+    """
     may_begin = is_schedulable(case.job) and case.level >= levels.EARLIER_START
     return may_begin and _is_free(case, second.epoch) and not second.has_files
 
@@ -123,10 +141,11 @@ def _went_on(lost: Attempt, since_ms: int | None) -> bool:
 
 
 def _begins_anew(case: Case, lease: Missed) -> bool:
-    """Return whether a task returns to the queue, so that its attempt lacks the time of the break.
+    """Return whether a restarted worker's task returns to the queue, for a fresh attempt.
 
-    Saved frames belong to their attempt. And the next frame returns only once: the worker counts
-    by attempt how often a frame has ended its program.
+    Then the time of the break counts in no attempt. A task with saved frames does not return, as
+    these belong to their attempt. The worker's next frame returns only once, because the worker
+    counts by attempt how often a frame has ended its program.
     """
     is_first_time = all(one.cause.code != causes.RESTARTED for one in case.attempts)
     is_short = case.is_on_node and lease.steps_total == 1 and case.level >= levels.EARLIER_END

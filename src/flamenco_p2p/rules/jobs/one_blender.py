@@ -29,13 +29,16 @@ from flamenco_p2p.rules.jobs.status import UNAVAILABLE
 
 
 def is_settled(job: Job) -> bool:
-    """Return whether the job needs no choice now. People who requeue it allow a new one."""
+    """Return whether a job's Blender is chosen already, or the job needs no choice.
+
+    Requeuing a job allows a new choice.
+    """
     need = job.spec.blender
     return need is None or (need.chosen is not None and need.chosen.epoch >= job.requeued)
 
 
 def version_remark(job: Job, workers: Collection[Worker]) -> str:
-    """Return what people should know if a much newer Blender renders their file; or ""."""
+    """Return a remark if a newer major version of Blender renders the job's file; else ""."""
     need = job.spec.blender
     if need is None or need.chosen is None or need.chosen.major == need.major:
         return ""
@@ -47,7 +50,7 @@ def version_remark(job: Job, workers: Collection[Worker]) -> str:
 
 
 def _why_newer(job: Job, need: BlenderNeed, workers: Collection[Worker]) -> str:
-    """Return why a job has not got its file's own series, by what the machines have now."""
+    """Return why a job has not got the Blender version of its file, judging by today's machines."""
     series = f"{need.major}.{need.minor}"
     own = job.with_choice(ChosenBlender(epoch=0, major=need.major, minor=need.minor))
     having = [
@@ -66,7 +69,10 @@ def _why_newer(job: Job, need: BlenderNeed, workers: Collection[Worker]) -> str:
 def can_go_on(
     job: Job, workers: Collection[Worker], in_use: Collection[WorkerId] = frozenset()
 ) -> bool:
-    """`in_use`: workers that do not render the job at the moment, as people come first."""
+    """Return whether a machine that can render now has a suitable Blender for the job.
+
+    The workers in `in_use` do not count, as people at their machines come first.
+    """
     free = (one for one in workers if one.status not in UNAVAILABLE and one.id not in in_use)
     return any(_has_blender_for(job, worker) for worker in free)
 
@@ -74,7 +80,10 @@ def can_go_on(
 def next_choice(
     job: Job, workers: Collection[Worker], in_use: Collection[WorkerId] = frozenset()
 ) -> ChooseBlender | None:
-    """Return a new choice if one is necessary and possible. `in_use`: see `can_go_on`."""
+    """Return a new choice of the job's Blender, if one is necessary and possible.
+
+    `in_use` has the workers that cannot render the job now, as people at their machines come first.
+    """
     need = job.spec.blender
     if need is None or (best := _most_common(job, need, workers, in_use)) is None:
         return None
@@ -100,25 +109,25 @@ def next_choice(
 
 
 def other_choice(job: Job, workers: Collection[Worker]) -> ChooseBlender | None:
-    """Return the Blender for the rest of a job that is not to wait for machines that are off."""
+    """Choose a Blender for the rest of a job, so it need not wait for machines that are off."""
     need = job.spec.blender
     best = None if need is None else _most_common(job, need, workers, frozenset())
     return None if best is None else ChooseBlender(job=job.id, blender=best)
 
 
 def _has_blender_for(job: Job, worker: Worker) -> bool:
-    """Return whether a worker has a suitable Blender. Flamenco's own workers do not tell theirs."""
+    """Return whether a worker is known to have a suitable Blender; Flamenco's never tell."""
     return bool(worker.blenders) and can_render(job, worker)
 
 
 def _most_common(
     job: Job, need: BlenderNeed, workers: Collection[Worker], in_use: Collection[WorkerId]
 ) -> ChosenBlender | None:
-    """Return the series that most machines have that are on and may render the job.
+    """Return the Blender series that most of the running, suitable machines have.
 
-    One of them must be able to begin now, if any can. Of equally common series, this is the one
-    that can use more of the graphics cards for which the scene asks, then the one nearest to the
-    file's own.
+    If possible, one of these machines must be able to begin now. Of equally common series, the
+    winner can use more of the graphics cards that the scene asks for; then it is the nearest to the
+    file's own series.
     """
     there = [worker for worker in workers if worker.status not in UNAVAILABLE]
     of_file = structs.replace(need, chosen=None)

@@ -20,7 +20,10 @@ _SKIPS_FRAMES: Final = re.compile(r"\.use_overwrite( *= *[\w.]+)*? *= *False\b")
 
 
 class Overwritten(NamedTuple):
-    """`are_saved_last`: all files are saved just before the task ends."""
+    """The files that a task will overwrite.
+
+    With `are_saved_last`, all of them are saved just before the task ends.
+    """
 
     paths: Sequence[str] = ()
     are_saved_last: bool = False
@@ -29,9 +32,10 @@ class Overwritten(NamedTuple):
 def overwritten_by_task(
     commands: bytes, settings: Mapping[str, Any], shared_folders: Sequence[str]
 ) -> Overwritten:
-    """Return a task's files that are known beforehand. All variables must be replaced.
+    """Return the files in shared folders that a task overwrites, as far as its commands tell.
 
-    Outside the shared folders, a path may name another file on each machine.
+    All variables in the commands must be replaced already. Files outside the shared folders are
+    left out, as such a path may name another file on each machine.
     """
     paths: list[str] = []
     steps = 0
@@ -44,7 +48,8 @@ def overwritten_by_task(
                     paths += _files_of_render(render, {**settings, "overwrite": overwrites})
                     steps += max(1, len(render.frames))
             case {"name": name, "parameters": dict(values)} if name == VIDEO_COMMAND:
-                if not values.get(IS_FINAL_PARAMETER):  # every worker sets a file aside for that
+                # For a final video, every worker sets an existing file aside by itself.
+                if not values.get(IS_FINAL_PARAMETER):
                     paths += (str(values.get("outputFile")), *overwritten_files(settings, ()))
                 steps += 1
             case _:
@@ -68,7 +73,10 @@ def _is_in_any(path: str, folders: Iterable[str]) -> bool:
 
 
 def stand_in(nodes: Iterable[NodeView]) -> NodeId | None:
-    """Return the node that protects files for an older manager; several would each make a copy."""
+    """Return the node that protects people's files while the manager is too old to do so.
+
+    Only one node may, or each would make a copy. Return None if the manager can, or no node can.
+    """
     able = [
         node
         for node in nodes

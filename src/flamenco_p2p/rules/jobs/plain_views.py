@@ -1,4 +1,4 @@
-"""The words of progress, and plain views of the jobs of nodes before 0.3, which send none.
+"""Word a job's progress, and make views for the jobs of nodes before 0.3, which send no views.
 
 The add-on contains a copy of this file, so it uses only the standard library of Python 3.10.
 """
@@ -16,13 +16,14 @@ KINDS: Final = {
     "being submitted": "waits", "to approve": "paused", "paused": "paused", "failed": "fails",
     "canceled": "over", "partly done": "done", "done": "done",
 }  # fmt: skip
-"""The kind of each state. A set has the first of these states that one of its jobs has."""
+"""Maps each job state to its kind. A set has the first of these states that any of its jobs has."""
 
 ALMOST_FULL: Final = 0.95
-"""The fullest bar of a job whose results have not all arrived: people still see a gap."""
+"""A job's bar is at most this full until its results have arrived, so people still see a gap."""
 
 _STATES_IN_0_1_0: Final = {"active": "rendering", "queued": "waiting", "completed": "done"}
-_TO_APPROVE_IN_0_1_0: Final = "Its test frames are there"  # how its activity begins
+# In that version, a job that waits for approval has an activity that begins so.
+_TO_APPROVE_IN_0_1_0: Final = "Its test frames are there"
 
 
 def state_rank(state: str) -> int:
@@ -42,12 +43,13 @@ def progress_text(done: int, total: int, noun: str, failures: str, state: str) -
     if state == "done":
         return count
     is_idle = state in ("waiting", "paused")
-    rest = "later steps remain" if noun and is_idle and done == total > 0 else ""  # as the video
+    # A later step is, for example, the preview video.
+    rest = "later steps remain" if noun and is_idle and done == total > 0 else ""
     return ", ".join(filter(None, (f"{done:,} of {count}", failures or rest)))
 
 
 def view_of(job: Json) -> Json:
-    """Return the view of a listed job, or of one with its details."""
+    """Return the view of a job from the API's JSON, making one if the node has sent none."""
     if job.get("view"):
         return dict(job["view"])
     status, summary = str(job.get("status") or ""), job.get("summary") or {}
@@ -81,7 +83,7 @@ def view_of(job: Json) -> Json:
 
 
 def set_view_of(jobs: Sequence[Json]) -> Json:
-    """Return the view of the set of these listed jobs."""
+    """Return the view of a set, given its jobs as the API lists them."""
     if jobs[0].get("set_view"):
         return dict(jobs[0]["set_view"])
     views = [view_of(job) for job in jobs]

@@ -14,7 +14,11 @@ from flamenco_p2p.rules.jobs.status import SCHEDULABLE
 
 
 class Progress(NamedTuple):
-    """`failed`: how many of the `total`. `failures`: that in words, or else other failed tasks."""
+    """How far a job is, counted in `noun`s such as frames.
+
+    `failed` is how many of the `total` have failed. `failures` says that in words; if only other
+    tasks have failed, it counts those.
+    """
 
     done: int
     total: int
@@ -43,6 +47,6 @@ def renders_first_test(job: Job) -> bool:
 
 
 def small_test_percentage(job: Job) -> float | None:
-    """Return the resolution of a job's test frames, if they have one of their own."""
+    """Return the resolution of a job's test frames in percent; None if it is not reduced."""
     size = json.decode(job.spec.settings).get("test_percentage") if job.frames.has_test else None
     return size if isinstance(size, int | float) and 0 < size < 100 else None

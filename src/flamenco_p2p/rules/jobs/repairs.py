@@ -1,7 +1,8 @@
 """Decide how a job can go on after a failure, without another file.
 
-A failed job may have a repair for its error. A job that waits has one if no machine can render it
-as it is, and one that is online could render it then.
+A repair is a change of the job that one click makes. A failed job may have a repair for its error.
+A waiting job has a repair if no machine can render it as it is, but an online machine could after
+the change.
 """
 
 from __future__ import annotations
@@ -35,7 +36,8 @@ _CYCLES_WANTED_CARD: Final = (
     errors.NO_CARD, errors.NO_OSL_CARD, errors.CARD_TOO_SMALL, errors.USED_CARD,
 )  # fmt: skip
 """With these errors, a worker has seen that Cycles was set to a graphics card."""
-_ERRORS: Final = {  # that each may fix, the best first
+# For each repair, this lists the errors that it may fix. The best repair comes first.
+_ERRORS: Final = {
     RepairKind.CAMERA: (errors.NO_CAMERA,),
     RepairKind.DENOISER: (errors.NO_DENOISER,),
     RepairKind.OTHER_DENOISER: (errors.NO_OPTIX,),
@@ -45,7 +47,8 @@ _ERRORS: Final = {  # that each may fix, the best first
     RepairKind.AGAIN: (errors.MISSING_FILE,),
 }
 _TEXTURE_LIMIT: Final = "cycles.texture_limit_render"
-_TEXTURE_SIZES: Final = (2048, 1024, 512)  # one after the other, while memory runs out
+# Each time memory runs out, the next smaller size is offered.
+_TEXTURE_SIZES: Final = (2048, 1024, 512)
 _SAMPLE_PROPERTIES: Final = ("cycles.samples", "eevee.taa_render_samples")
 _SAMPLES: Final = re.compile(r"([0-9]+) ?(%?)")
 _SENTENCES: Final = {
@@ -70,7 +73,7 @@ _END_OF_SENTENCE: Final = re.compile(r"(?<=[.!?])\s+(?=[A-Z“])")
 
 
 class Obstacle(NamedTuple):
-    """Why a job waits until somebody does something, and what that may be."""
+    """Why a job waits until a person acts, and the repair that the person can choose."""
 
     sentence: str
     repair: Repair
@@ -88,7 +91,7 @@ def repair_kinds(error: Notice) -> tuple[RepairKind, ...]:
 
 
 def repair_of_failure(error: Notice, job: Job) -> Repair | None:
-    """Return the first repair for a failure that would still change something."""
+    """Return the best repair for a job's error that would still change something, or None."""
     for kind in repair_kinds(error):
         overrides = overrides_of(kind, job)
         needs_overrides = kind not in (RepairKind.AGAIN, RepairKind.CPU)
@@ -97,24 +100,29 @@ def repair_of_failure(error: Notice, job: Job) -> Repair | None:
         if kind is RepairKind.CPU and not _would_leave_cards(error, job):
             continue
         if kind is RepairKind.AGAIN and job.spec.checkout and needs_new_file(error):
-            continue  # the job has copies
+            continue  # The job has its own copies of the files, so looking again finds nothing new.
         return Repair(kind=kind, label=_LABELS[kind].format(camera=overrides.get("camera")))
     return None
 
 
 def _would_leave_cards(error: Notice, job: Job) -> bool:
-    """Return whether allowing processors changes a job. Only Cycles on cards can move to them."""
+    """Return whether allowing processors would change how a job renders.
+
+    Only Cycles that is set to a graphics card can move to the processor.
+    """
     need = job.spec.overridden_device
     if need.cpu_allowed:
         return False
-    # A scene that the farm has read needs at least its engine. Any other one may be set to GPU.
+    # If the farm has read the scene, the need names at least its engine. A scene that it has not
+    # read may be set to GPU.
     is_scene_known = need.eevee or bool(need.features)
     return need.gpu or not is_scene_known or error.concerns(*_CYCLES_WANTED_CARD)
 
 
 def overrides_of(kind: RepairKind, job: Job) -> Overrides:
-    """Return the overrides with which a job is rendered after a repair, besides its own."""
-    if kind is RepairKind.CAMERA:  # a warning names one that the scene has, but has not chosen
+    """Return the overrides that a repair adds to those of the job."""
+    # One of the job's warnings names a camera that the scene has, but has not made active.
+    if kind is RepairKind.CAMERA:
         unchosen = (one.values for one in job.warnings if one.code == warnings.CAMERA_TO_CHOOSE)
         return next(({"camera": str(one["camera"])} for one in unchosen if "camera" in one), {})
     if kind is RepairKind.DENOISER:
@@ -134,7 +142,7 @@ def _has_scene(job: Job) -> bool:
 
 
 def _half_the_samples(overrides: Overrides) -> Overrides:
-    # An override of the property itself could undo `samples`.
+    # If the job overrides Blender's own property, halve that, as it could undo `samples`.
     name = next((one for one in _SAMPLE_PROPERTIES if one in overrides), "samples")
     found = _SAMPLES.fullmatch(str(overrides.get(name, "100%")))
     if found is None or not (half := int(found[1]) // 2):
@@ -177,13 +185,16 @@ def _repaired(job: Job, kind: RepairKind, workers: Collection[Worker]) -> Job:
 
 
 def _has_denoiser(workers: Collection[Worker]) -> bool:
-    """Return whether any Blender may have OpenImageDenoise; those of Linux often lack it."""
+    """Return whether any Blender may have OpenImageDenoise; Linux distributions often omit it."""
     blenders = [one for worker in workers for one in worker.blenders]
     return any(not one.devices or DENOISER not in one.devices.missing_features for one in blenders)
 
 
 def _has_cards(workers: Collection[Worker], need: DeviceNeed) -> bool:
-    """Return whether any machine has a card; else the farm soon allows processors by itself."""
+    """Return whether any machine has a suitable graphics card.
+
+    Without one, no repair is needed: the farm soon allows processors by itself.
+    """
     blenders = [one for worker in workers for one in worker.blenders]
     known = [one.devices for one in blenders if one.devices is not UNSET]
     return any(one.cards if need.gpu else one.eevee is Drawing.GPU for one in known)

@@ -1,12 +1,12 @@
 """Plan which tasks to add or requeue when people want frames of a job, again or for the first time.
 
-The job's script is run for the wanted frames and for others. Tasks whose names are in only one of
-the results belong to frames. These are requeued or added, and so are tasks that depend on them,
-such as a video. Other tasks do not change, unless they have failed or were canceled: otherwise one
-frame would repeat the whole job.
+The job's script is run once for the wanted frames and once for other frames. Tasks whose names are
+in only one of the results belong to frames. These are requeued or added, and so are tasks that
+depend on them, such as a video. Other tasks do not change, unless they have failed or were
+canceled: otherwise one frame would repeat the whole job.
 
-Added tasks are numbered as in the script, from a random number on. If the same tasks are added
-again with the same random number, they are found.
+Added tasks are numbered as in the script, starting at a random number. A repeated request has the
+same random number, so it finds the tasks that it has added before.
 """
 
 from __future__ import annotations
@@ -28,14 +28,17 @@ from flamenco_p2p.rules.graphs import reachable
 MAX_TASKS_PER_PAGE: Final = 500
 MAX_BYTES_PER_PAGE: Final = 200 * 1024
 
-_TASK_BYTES: Final = 70  # a packed task without its texts
+_TASK_BYTES: Final = 70  # A packed task has about this size, without its texts.
 _RANGE_BYTES: Final = 11
 
 Ranges = list[tuple[int, int]]
 
 
 class CompiledTask(PackedTask, frozen=True):
-    """Its number is that in the script, not in the job; so are those of `depends_on`."""
+    """A task as the job's script has made it.
+
+    `no` and `depends_on` have the script's task numbers, not those of the job.
+    """
 
     depends_on: tuple[int, ...] = ()
 
@@ -47,25 +50,29 @@ class ExistingTask(NamedTuple):
 
 
 class TaskPage(NamedTuple):
-    """Tasks to add at once, and what tasks then depend on; by their numbers in the job."""
+    """Tasks that are added to a job in one decision, and the dependencies that come with them.
+
+    All task numbers are those of the job.
+    """
 
     tasks: list[PackedTask]
     dependencies: list[tuple[int, Ranges]]
 
 
 class RerenderPlan(NamedTuple):
-    requeued: tuple[int, ...]  # sent with the first page
+    requeued: tuple[int, ...]  # These task numbers are sent with the first page.
     added: tuple[int, ...]
-    pages: list[TaskPage]  # at least one; no task comes before one that it depends on
+    # There is at least one page, and no task comes before a task that it depends on.
+    pages: list[TaskPage]
 
 
 def first_task_number(
     random_bytes: bytes, tasks: Sequence[CompiledTask], existing: Mapping[int, str]
 ) -> int:
-    """Return the number in the job for the script's task 1, derived from random bytes.
+    """Choose the number that the script's task 1 gets in the job, from random bytes.
 
-    `existing`: the names of tasks that were added to the job before. Their numbers are avoided,
-    except for tasks of the same name.
+    `existing` maps the numbers of tasks that were added to the job before to their names. These
+    numbers are avoided, except for tasks of the same name.
     """
     count = max((task.no for task in tasks), default=1)
     room = MAX_TASK_NUMBER + 1 - FIRST_ADDED_TASK - count
@@ -86,8 +93,9 @@ def plan_rerender(
 ) -> RerenderPlan:
     """Return what to requeue and to add so that these tasks run, again or for the first time.
 
-    `shared_names`: names that the script also creates for other frames. `existing`: the job's
-    tasks, by name. Raises `Refused` if the names do not tell which tasks belong to the frames.
+    `shared_names` are the task names that the script also creates for other frames. `existing` has
+    the job's tasks by name. Raises `Refused` if the names do not tell which tasks belong to the
+    frames.
     """
     _check_task_names(tasks, shared_names)
     numbers: dict[int, int] = {}
@@ -132,8 +140,9 @@ def _find_existing(
 ) -> ExistingTask | None:
     """Return the job's task that corresponds to a script's task; None if it must be added.
 
-    It is also None if the same request added the task before. If two parts of a farm added the same
-    task with different numbers, it is the one by which frames are counted.
+    The result is also None if the same request has added the task before. If two parts of a farm
+    have added the same task with different numbers, the task by which frames are counted is
+    returned.
     """
     if not existing or any(one.no == own_no for one in existing):
         return None
@@ -162,7 +171,7 @@ def _in_dependency_order(tasks: Sequence[CompiledTask]) -> Iterator[CompiledTask
 def _split_into_pages(
     new: Sequence[CompiledTask], waiting: Sequence[CompiledTask], numbers: Mapping[int, int]
 ) -> Iterator[TaskPage]:
-    """Yield the new tasks in pages, with the dependencies of `waiting` tasks on them."""
+    """Yield the `new` tasks in pages, with the dependencies of `waiting` tasks on them."""
     page, size = TaskPage([], []), 0
 
     def complete() -> TaskPage:
@@ -189,5 +198,5 @@ def _split_into_pages(
 
 
 def number_ranges(numbers: Iterable[int]) -> Ranges:
-    """Return numbers as ranges, both ends included."""
+    """Return numbers as ranges, with both ends included."""
     return [(first, last) for first, last in merge_ranges(FrameRange(no, no) for no in numbers)]

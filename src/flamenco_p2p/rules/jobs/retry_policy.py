@@ -1,12 +1,14 @@
 """Decide whose fault a failure is, and what follows from it.
 
-It is the task's if other workers fail it, too: then that task fails, and its job goes on. It is the
-scene's if no task can be completed and all fail alike, also far apart: then the job fails. It is
-the worker's if others complete what it has failed: if it can do other jobs, it gets no more such
-tasks of this one. A worker that fails everything may have had bad luck, so it is put on probation:
-it gets single tasks, with growing pauses, until it completes one or a person wakes it.
+The task is at fault if other workers fail it, too: then that task fails, and its job goes on. The
+scene is at fault if no task can be completed and all fail alike, even far apart: then the job
+fails. The worker is at fault if other workers complete what it has failed: if it can do other jobs,
+it gets no more such tasks of this job. A worker that fails everything may have had bad luck, so it
+is put on probation: it gets single tasks, with growing pauses, until it completes a task or a
+person wakes it.
 
-A task is tried by other workers first, and again by the same ones if there are no others.
+A failed task goes to other workers first, and to the same workers again only if there are no
+others.
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.errors import concerns_whole_scene, needs_new_file, signature
 
 _TRIES_WITH_THE_SAME_FILE: Final = 2
-"""Enough if only a new file can help: the second try confirms the first."""
+"""If only a new file can help, two tries are enough: the second confirms the first."""
 
 _TASKS_OF_A_BROKEN_SCENE: Final = 3
 
@@ -49,20 +51,23 @@ class FailedTry(Struct, frozen=True, kw_only=True):
 class FailureFacts(Struct, frozen=True, kw_only=True):
     """What is known when a worker has failed a task."""
 
-    tries: tuple[FailedTry, ...]  # of this task since it was last queued, the present one last
-    untried: int  # available workers that could run it and have not tried yet
-    others: int  # other available workers that could run such tasks
-    doubtful: frozenset[WorkerId] = frozenset()  # workers that fail what others complete
-    may_repeat: bool = True  # a worker can get a task that it has failed; not with older members
-    # Tasks of this type and job that the worker has failed and others have completed; 0 if it
-    # completes some of them, too, or nothing at all.
+    # The task's failures since it was last queued; the present failure comes last.
+    tries: tuple[FailedTry, ...]
+    untried: int  # How many available workers could run the task and have not tried yet.
+    others: int  # How many other available workers could run such tasks.
+    # These workers fail tasks that other workers complete.
+    doubtful: frozenset[WorkerId] = frozenset()
+    # Whether a worker can get a task again that it has failed; false in a farm with older members.
+    may_repeat: bool = True
+    # How many tasks of this type and job the worker has failed and other workers have completed. It
+    # is 0 if the worker completes some of these tasks too, or nothing at all.
     done_by_others: int = 0
 
 
 class FailureVerdict(Struct, frozen=True, kw_only=True):
-    hard: bool  # the task fails
-    block: bool  # the worker gets no more tasks of this type in this job
-    tries_left: int  # for the log
+    hard: bool  # True if the task fails for good.
+    block: bool  # True if the worker gets no more tasks of this type in this job.
+    tries_left: int  # This number only appears in the task's log.
 
 
 def judge_failure(facts: FailureFacts, thresholds: FailureThresholds) -> FailureVerdict:
@@ -83,10 +88,11 @@ def judge_failure(facts: FailureFacts, thresholds: FailureThresholds) -> Failure
 
 
 def is_fault_of_scene(tries: tuple[FailedTry, ...], others: int, task_count: int) -> bool:
-    """Return whether a job fails at once, as all of its tasks would.
+    """Return whether a job should fail at once, because all of its tasks would fail.
 
-    `tries`: all failed ones of a type of which no task was ever completed, the present one last.
-    `others`: how many other available workers could run such tasks. `task_count`: of the job.
+    `tries` are all failures of a task type of which no task was ever completed; the present failure
+    comes last. `others` is how many other available workers could run such tasks, and `task_count`
+    how many tasks the job has.
     """
     alike = [one for one in tries if one.is_like(tries[-1])]
     tries_of = Counter(one.task for one in alike)
@@ -103,24 +109,25 @@ def is_fault_of_scene(tries: tuple[FailedTry, ...], others: int, task_count: int
 
 
 class FailureInARow(Struct, frozen=True, kw_only=True):
-    """A failure since the worker's last success."""
+    """One of the failures that a worker has had since its last success."""
 
     task: TaskKey
     ended_ms: int
     error: Notice
     done_by_others: bool = False
-    is_shared: bool = False  # others have failed this task, too: it says nothing about the worker
+    # True if other workers have failed this task too, so it says nothing about this worker.
+    is_shared: bool = False
 
 
 class LosingStreak(Struct, frozen=True, kw_only=True):
     """What a worker has failed since its last success."""
 
-    tries: int = 0  # all failed attempts
-    tasks: int = 0  # that nobody else has failed
-    done_by_others: int = 0  # of these tasks
-    message: str = ""  # their most frequent one
-    last_ms: int = 0  # when the worker last failed
-    jobs: frozenset[JobId] = frozenset()  # of these tasks
+    tries: int = 0  # The number of all failed attempts.
+    tasks: int = 0  # The number of failed tasks that no other worker has failed.
+    done_by_others: int = 0  # How many of the failed tasks other workers have completed.
+    message: str = ""  # The most frequent error message.
+    last_ms: int = 0  # When the worker last failed.
+    jobs: frozenset[JobId] = frozenset()  # The jobs to which the failed tasks belong.
 
     @property
     def is_long(self) -> bool:
@@ -129,17 +136,17 @@ class LosingStreak(Struct, frozen=True, kw_only=True):
 
     @property
     def is_proven(self) -> bool:
-        """Whether others have shown that the worker is at fault."""
+        """Whether this worker is clearly at fault, as others have completed its failed tasks."""
         return self.is_long and self.done_by_others > 0
 
     @property
     def spans_jobs(self) -> bool:
-        """Whether the worker has failed one job after another, which is hardly their fault."""
+        """Whether the worker keeps failing in several jobs, so the jobs are hardly at fault."""
         return self.is_long and len(self.jobs) > 1
 
     @property
     def next_task_ms(self) -> int:
-        """When the worker gets its next task, if others do better."""
+        """When the worker may get its next task on probation; 0 if it need not wait."""
         if not self.is_long:
             return 0
         doublings = min(self.tries - _FAILURES_BEFORE_PROBATION, 10)
@@ -161,7 +168,7 @@ NO_STREAK: Final = LosingStreak()
 
 
 def losing_streak(failures: Sequence[FailureInARow]) -> LosingStreak:
-    """Return what a worker's failures since its last success say; the latest comes first."""
+    """Sum up a worker's failures since its last success. `failures` begins with the latest."""
     own = [one for one in failures if not one.is_shared and not needs_new_file(one.error)]
     if not own:
         return NO_STREAK

@@ -12,8 +12,8 @@ from typing import Final, NamedTuple
 from flamenco_p2p.farm.notices import Notice, warnings
 from flamenco_p2p.in_blender.tables.engines import BUILT_IN_ENGINES
 
-ENGINES: Final = BUILT_IN_ENGINES | {""}  # "": Blender chooses it
-BAKES_FIRST: Final = "bake-then-render"  # the job type; in a step of its own
+ENGINES: Final = BUILT_IN_ENGINES | {""}  # An empty engine means that Blender chooses it.
+BAKES_FIRST: Final = "bake-then-render"  # This job type bakes simulations in a step of its own.
 
 _SOLVED_BY: Final = {
     "camera": {"camera", "scene.camera"},
@@ -29,15 +29,15 @@ _SOLVED_BY: Final = {
 
 
 class SceneFacts(NamedTuple):
-    """A fact that was not gathered causes no warning."""
+    """What is known about a scene. A fact that was not gathered causes no warning."""
 
     name: str
     has_camera: bool = True
-    cameras: Sequence[str] = ()  # of which a job can choose one
-    has_layer: bool = True  # that is rendered
+    cameras: Sequence[str] = ()  # The names of the cameras from which a job can choose.
+    has_layer: bool = True  # True if at least one view layer is rendered.
     engine: str = ""
-    is_before_eevee: bool = False  # its file
-    is_reversed: bool = False  # its frame range
+    is_before_eevee: bool = False  # True if the file was saved before Blender had EEVEE.
+    is_reversed: bool = False  # True if the frame range ends before it begins.
     has_empty_region: bool = False
     has_optix_denoiser: bool = False
     unbaked: int = 0

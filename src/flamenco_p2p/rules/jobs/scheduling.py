@@ -35,19 +35,19 @@ def is_schedulable(job: Job) -> bool:
 
 
 def opens_file(job: Job) -> bool:
-    """Return whether a job is about a .blend."""
+    """Return whether a job opens a .blend file."""
     return _names_file(job.spec.settings)
 
 
-@lru_cache(maxsize=2048)  # forecasts ask for each pair of job and worker
+@lru_cache(maxsize=2048)  # The result is cached, as forecasts ask for each pair of job and worker.
 def _names_file(settings: bytes) -> bool:
     return "blendfile" in msgspec.json.decode(settings, type=dict[str, msgspec.Raw])
 
 
 def obstacle(job: Job, worker: Worker, task_type: str) -> WorkerCode | None:
-    """Return why a worker does not suit a job's tasks of this type; None if it does.
+    """Return why a worker does not suit a job's tasks of this type; None if it suits them.
 
-    `BLENDER` stands for all reasons why none of its Blenders fits.
+    `WorkerCode.BLENDER` stands for all reasons why none of the worker's Blenders fits.
     """
     spec = job.spec
     if task_type not in worker.task_types:
@@ -68,19 +68,20 @@ def allowed_task_types(job: Job, worker: Worker) -> tuple[str, ...]:
 
 
 def can_render(job: Job, worker: Worker) -> bool:
-    """Return whether the worker may get those tasks of this job that run Blender."""
+    """Return whether the worker may get the job's tasks that run Blender."""
     return obstacle(job, worker, BLENDER_TASK_TYPE) is None
 
 
 def can_work_on(job: Job, worker: Worker) -> bool:
-    """Return whether the worker may render this job, or get any of its tasks if it has no file."""
+    """Return whether the worker may render this job; for a job without a .blend, run any task."""
     return can_render(job, worker) if opens_file(job) else bool(allowed_task_types(job, worker))
 
 
 def are_last_tasks(*, left: int, others: int) -> bool:
-    """Return whether a job's `left` tasks should wait for the machines that are free first.
+    """Return whether a job has so few tasks `left` that they must not be reserved in advance.
 
-    A busy worker that reserved one would keep it from the `others` that work on the job.
+    A busy worker that reserved one would keep it from the job's other workers, which may be free
+    sooner; `others` is their number.
     """
     return others > 0 and left <= _LAST_FOR_EACH * others
 
@@ -88,10 +89,11 @@ def are_last_tasks(*, left: int, others: int) -> bool:
 def reserved_attempt(
     attempt: AttemptId, worker: WorkerId, task: TaskKey, epoch: int, job: Job
 ) -> AttemptId:
-    """Return an id that ends with a digest of what is reserved; applying it twice changes nothing.
+    """Return the attempt id for a task that is reserved for a worker in advance.
 
-    So any manager can accept frames that a worker has rendered in advance, and none accepts frames
-    with outdated settings.
+    The id ends with a digest of the task and the job's settings. So any manager can accept frames
+    that a worker has rendered in advance, and no manager accepts frames with outdated settings.
+    Applying this function to its own result changes nothing.
     """
     own = attempt[:-_DIGEST_BYTES]
     facts = own, worker, task, epoch, job.spec.overrides, job.spec.blender_of_frames
@@ -108,7 +110,7 @@ def is_outdated(reserved: Assignment, worker: WorkerId, job: Job) -> bool:
 def reserved_epoch(
     attempt: AttemptId, worker: WorkerId, task: TaskKey, epoch: int, job: Job
 ) -> int:
-    """Return the epoch, up to the present one, in which a task was reserved; 0: in none."""
+    """Return in which of a task's rounds, up to `epoch`, an attempt was reserved; 0 if in none."""
     earlier = range(epoch, 0, -1)
     return next(
         (n for n in earlier if reserved_attempt(attempt, worker, task, n, job) == attempt), 0

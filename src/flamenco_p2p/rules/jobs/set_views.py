@@ -28,25 +28,30 @@ from flamenco_p2p.rules.jobs.job_sets import expected_until_ms
 from flamenco_p2p.rules.jobs.job_views import JobFacts, counted_view, job_view, next_action, shown
 from flamenco_p2p.rules.jobs.plain_views import state_rank, states_text
 
-_FOR_WHOLE_SET: Final = (ActionKind.APPROVE, ActionKind.RESUME)  # also for jobs that arrive later
+# These actions go to the set itself, so they also affect jobs that arrive later.
+_FOR_WHOLE_SET: Final = (ActionKind.APPROVE, ActionKind.RESUME)
 _WITHOUT_RESULTS: Final = (JobState.FAILED, JobState.CANCELED)
 
 
 def leading(members: Sequence[JobFacts]) -> JobFacts:
-    """Return the oldest job whose state is that of the set."""
-    # A job that only waits for its delivery hides no job that is unfinished or has failed.
+    """Return the job that gives a set its state; of several such jobs, the oldest."""
+    # A job that only waits for its delivery must not hide a job that is unfinished or has failed.
     return min(
         members, key=lambda one: (state_rank(one.summary.state), state_rank(one.shown_state))
     )
 
 
 def set_view(members: Sequence[JobFacts], arrived: Sequence[Job], most: int) -> JobView:
-    """`arrived`: its jobs with the deleted ones; both are oldest first. `most`: notices to keep."""
+    """Return the view of a set of jobs, with at most `most` of their notices.
+
+    `arrived` has the set's jobs including the deleted ones. It is ordered oldest first, as is
+    `members`.
+    """
     lead, states = leading(members), [one.shown_state for one in members]
     is_next = lead.summary.state is JobState.WAITING and not lead.summary.needs_attention
     if (
         is_next and not lead.transfers.machines and any(one.had_machine for one in members)
-    ):  # as a job does between its tasks
+    ):  # Between two of its jobs, a set keeps rendering, as a job does between two tasks.
         going_on = replace(lead, summary=replace(lead.summary, state=JobState.RENDERING))
         members, lead = [going_on if one is lead else one for one in members], going_on
     total = max(len(members), lead.job.spec.in_set.size if lead.job.spec.in_set else 0)
@@ -61,7 +66,8 @@ def set_view(members: Sequence[JobFacts], arrived: Sequence[Job], most: int) -> 
     )  # fmt: skip
     by_urgency = sorted(members, key=lambda one: not one.summary.needs_attention)
     views = {_named(one.job): job_view(one) for one in by_urgency}
-    takers = defaultdict[tuple[str, str], dict[str, None]](dict)  # the jobs of equal actions
+    # For each action, this collects the jobs that offer it.
+    takers = defaultdict[tuple[str, str], dict[str, None]](dict)
     for job, view in views.items():
         for one in filter(None, (view.action, *(a for n in view.notices for a in n.actions))):
             takers[one.kind, one.value][job.id] = None
@@ -98,7 +104,7 @@ def set_view(members: Sequence[JobFacts], arrived: Sequence[Job], most: int) -> 
 
 
 def _merged_notices(views: dict[NamedJob, JobView], lead: NamedJob) -> list[JobNotice]:
-    """Return the notices of the leading job and the problems of all, each once with its jobs."""
+    """Return the leading job's notices and all jobs' problems; equal notices are merged."""
     equal = defaultdict[tuple[str, str], dict[NamedJob, JobNotice]](dict)
     for job, view in views.items():
         for one in view.notices:
@@ -107,7 +113,8 @@ def _merged_notices(views: dict[NamedJob, JobView], lead: NamedJob) -> list[JobN
     notices = []
     for by_job in equal.values():
         one, names = next(iter(by_job.values())), join_names([job.name for job in by_job], 3)
-        if one.topic is not Topic.WAITING or one.severity in PROBLEMS:  # else the set waits
+        # A plain reason for waiting concerns the whole set, so it names no jobs.
+        if one.topic is not Topic.WAITING or one.severity in PROBLEMS:
             who = count_noun(len(by_job), "job") if len(by_job) > 1 else names
             line, details = f"{who}: {one.line}", f"{names}: {one.details}"
             one = replace(one, line=line, details=details, jobs=(*by_job, *one.jobs))

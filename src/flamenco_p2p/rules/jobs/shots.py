@@ -14,7 +14,7 @@ from flamenco_p2p.rules.frames.keys import is_later_save, shot_name
 
 
 class ShotFile(NamedTuple):
-    """A .blend, by the name of its job, and the path of the job's frames."""
+    """The name of a job's .blend, and the path to which the job saves its frames."""
 
     name: str
     output_path: str
@@ -35,16 +35,19 @@ def shot_version(job: Job) -> ShotVersion:
     )
 
 
-@lru_cache(4096)  # a job changes with each of its frames
+@lru_cache(4096)  # The result is cached, as this is asked again with each finished frame of a job.
 def _texts(settings: bytes) -> Mapping[str, str]:
-    """Return the settings that the functions here read, as far as they are texts."""
+    """Return a job's settings for file, scene and output path, leaving out any that is no text."""
     values = msgspec.json.decode(settings or b"{}", type=dict[str, object])
     found = ((key, values.get(key)) for key in ("blendfile", "scene", OUTPUT_PATH_SETTING))
     return {key: value for key, value in found if isinstance(value, str)}
 
 
 def shot_file(spec: JobSpec) -> ShotFile | None:
-    """Return the file of a job that is named after it. The files of a set are different shots."""
+    """Return the file of a job that is named after its .blend, else None.
+
+    Jobs of a set also give None, as the files of a set are different shots.
+    """
     settings = _texts(spec.settings)
     path = with_forward_slashes(settings.get("blendfile", ""))
     if spec.in_set or path.rpartition("/")[2].rpartition(".")[0] != spec.name:

@@ -1,4 +1,4 @@
-"""Decide when a frame is compared with and without a setting that is faster, and word the gain.
+"""Decide when to compare a frame with and without a faster setting, and word the gain.
 
 With Persistent Data, Cycles keeps the prepared scene from frame to frame, but does not refresh all
 of it; and a graphics card denoises slightly differently. So the farm only offers these settings.
@@ -22,13 +22,17 @@ from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 
 
 class Setting(NamedTuple):
-    """`phase_s`: the part of a frame that it can shorten. `keeps_pixels`: else it is of no use."""
+    """A setting of Blender that may make frames faster, and that the farm can offer.
+
+    `phase_s` returns the part of a frame's time that the setting can shorten. With `keeps_pixels`,
+    the setting is only of use if the pixels stay the same.
+    """
 
     override: str
     name: str
-    label: str  # of its button
-    field: str  # of `JobSummary`
-    place: str  # in Blender
+    label: str  # The text of the button that switches the setting on.
+    field: str  # The field of `JobSummary` that holds the offer.
+    place: str  # Where the setting is found in Blender.
     caveat: str
     phase_s: Callable[[Preparation], float]
     keeps_pixels: bool
@@ -47,21 +51,26 @@ GPU_DENOISING: Final = Setting(
 SETTINGS: Final = {one.override: one for one in (PERSISTENT_DATA, GPU_DENOISING)}
 
 LEAST_GAIN: Final = 1.3
-"""Less than this may be an error of the measurement."""
+"""A smaller speed-up factor than this may be an error of the measurement."""
 
-# Shares of a job's tasks. Frames far from the first show best what Cycles fails to refresh.
+# Frames are compared at these places, given as shares of a job's tasks. Frames far from the first
+# show best what Cycles fails to refresh.
 _BEFORE_OFFER: Final = (0.5,)
 _AFTER_CLICK: Final = (0.95, 0.25, 0.75)
 
-_LEAST_SHARE: Final = 1 / 3  # of a frame's time that went into the phase
+_LEAST_SHARE: Final = 1 / 3  # The phase must take this share of a frame's time.
 _LEAST_SAVING_S: Final = 60.0
 _SAVING_PER_COST: Final = 10
-_TASKS_BEFORE: Final = 6  # test frames and the first frames never wait for a comparison
+# This many tasks must be done first: test frames and first frames never wait for a comparison.
+_TASKS_BEFORE: Final = 6
 _RESTING: Final = (JobState.APPROVAL, JobState.DONE)
 
 
 def places(job: Job, setting: Setting, gain: float | None) -> tuple[float, ...]:
-    """Return where in a job frames are to be compared. `gain`: as far as it is known."""
+    """Return where in a job frames should be compared, as shares of its tasks.
+
+    `gain` is the measured speed-up factor, or None before the first comparison.
+    """
     chosen = job.spec.overrides.get(setting.override)
     if gain is None:
         return _BEFORE_OFFER if chosen is None else ()
@@ -74,8 +83,9 @@ def cost_s(frame_s: float, starting_s: float) -> float:
 
 
 def _saving_s(setting: Setting, samples: Sequence[Preparation], frames: int) -> float:
-    """Return the most that these frames could save; 0 if that is negligible."""
-    least = min(samples, key=setting.phase_s)  # the machine may have stalled once
+    """Return the most seconds that a setting could save in this many frames; 0 if tiny."""
+    # The shortest time counts, as the machine may have stalled once.
+    least = min(samples, key=setting.phase_s)
     phase_s = setting.phase_s(least)
     is_large = phase_s >= _LEAST_SHARE * least.frame_s and frames * phase_s >= _LEAST_SAVING_S
     return frames * phase_s if is_large else 0.0
@@ -84,13 +94,15 @@ def _saving_s(setting: Setting, samples: Sequence[Preparation], frames: int) -> 
 def is_worth_a_delay(
     job: Job, setting: Setting, samples: Sequence[Preparation], starting_s: float
 ) -> bool:
-    """Return whether a comparison comes before the job's next frames.
+    """Return whether a comparison could save enough to delay the job's next frames for it.
 
-    `samples`: of its latest frames. `starting_s`: how long Blender takes to open its file.
+    `samples` are the times of the job's latest frames. `starting_s` is how long Blender takes to
+    open the job's file.
     """
     if not is_schedulable(job) or job.tally.done < _TASKS_BEFORE:
         return False
-    if all(one.is_first for one in samples):  # such frames also load Cycles itself
+    # The first frames of a Blender mislead, as they also load Cycles itself.
+    if all(one.is_first for one in samples):
         return False
     saving_s = _saving_s(setting, samples, job.steps_total - job.steps_done)
     frame_s = max(one.frame_s for one in samples)
@@ -98,20 +110,21 @@ def is_worth_a_delay(
 
 
 def is_worth_idle_time(job: Job, setting: Setting, samples: Sequence[Preparation]) -> bool:
-    """Return whether an idle machine compares: for the rest of the job, or for the next one."""
+    """Return whether an idle machine should run a comparison, for this job or the next one."""
     return job_state(job, 0) in _RESTING and _saving_s(setting, samples, job.steps_total) > 0
 
 
 def scene_key(job: Job, setting: Setting) -> str:
-    """Return a text that is equal for jobs that gain the same: of one scene and the same files.
+    """Return the key under which a measured gain is shared by jobs of the same scene and files.
 
-    "" if the job's files are not copied: then they may change at any time.
+    The key is "" if the job's files are not copied, as they may then change at any time.
     """
     if job.spec.checkout is None:
         return ""
     others = {name: value for name, value in job.spec.overrides.items() if name not in SETTINGS}
     more = job.spec.checkout.manifest.sha, job.spec.type, describe_overrides(others)
-    own = () if setting is PERSISTENT_DATA else (setting.override,)  # as older members know it
+    # The key for Persistent Data names no setting, to stay as older members know it.
+    own = () if setting is PERSISTENT_DATA else (setting.override,)
     return _key(job.spec.settings, *more, *own)
 
 
@@ -123,7 +136,10 @@ def _key(settings: bytes, *more: str) -> str:
 
 
 def with_speed_ups(summary: JobSummary, job: Job, gains: Mapping[str, float]) -> JobSummary:
-    """`gains`: by `scene_key`; 0 where pixels differ."""
+    """Add the offers of faster settings to a job's summary.
+
+    `gains` has the measured speed-up factors by `scene_key`; 0 means that the pixels differ.
+    """
     for setting in SETTINGS.values() if gains else ():
         if found := _speed_up(job, setting, gains.get(scene_key(job, setting))):
             summary = msgspec.structs.replace(summary, **{setting.field: found})

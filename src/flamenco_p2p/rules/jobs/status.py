@@ -15,11 +15,11 @@ The column `status` only caches the result.
     yes       none assigned since (re)queued   active    -         queued
     yes       -                                active    -         active
 
-`may_complete` puts completed before canceled: for a deleted job, and with older members.
-A job is given up, in its present epoch, by people, or by the manager when its scene cannot be
-rendered; while older members take part, also when a failure raises its failed tasks to 10 %.
-Requeueing begins a new epoch, and so gives it another chance. `cancel-requested` and `requeueing`
-are requests, not states: one decision carries out each of them.
+`may_complete` puts completed before canceled; it holds for a deleted job, and in a farm with older
+members. A job is given up, in its present epoch, by people, or by the manager when its scene cannot
+be rendered. While older members take part, it is also given up when 10 % of its tasks have failed.
+Requeueing begins a new epoch, and so gives the job another chance. `cancel-requested` and
+`requeueing` are requests, not states: one decision carries out each of them.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ def job_status(
     *, complete: bool, desired: DesiredState, failed: bool, started: bool, tally: Tally,
     may_complete: bool = False,
 ) -> JobStatus:  # fmt: skip
-    """Return the first status in the table above whose conditions hold."""
+    """Derive a job's status, by the first matching row of the table in the module's docstring."""
     if not complete:
         return JobStatus.UNDER_CONSTRUCTION
     if tally.done == tally.total and (may_complete or desired is not DesiredState.CANCELED):
@@ -76,7 +76,7 @@ def job_status(
     if failed:
         return JobStatus.FAILED
     if tally.active == 0 and tally.ready == 0:
-        # Dependencies have no cycles, so all waiting tasks depend on tasks that ended.
+        # Dependencies have no cycles, so all waiting tasks depend on failed or canceled tasks.
         return JobStatus.FAILED if tally.failed else JobStatus.CANCELED
     if desired is DesiredState.PAUSED:
         return JobStatus.PAUSE_REQUESTED if tally.active else JobStatus.PAUSED
@@ -113,7 +113,10 @@ def task_status(
 
 
 def count_by_status(tally: Tally, soft_failed: int, job: JobStatus) -> dict[TaskStatus, int]:
-    """Omits zeros. `soft_failed`: how many waiting or ready tasks have failed on a worker."""
+    """Count a job's tasks by status, leaving out statuses that no task has.
+
+    `soft_failed` is how many of the waiting tasks have failed on a worker.
+    """
     counts = Counter[TaskStatus]()
     for number, state, leased, failed in (
         (tally.done, TaskState.DONE, False, 0),
@@ -130,7 +133,10 @@ def count_by_status(tally: Tally, soft_failed: int, job: JobStatus) -> dict[Task
 def task_states_for(
     wanted: Collection[TaskStatus], job: JobStatus
 ) -> list[tuple[TaskState, bool, bool]]:
-    """Return the (state, leased, has failed on a worker) that have one of these statuses."""
+    """Return all stored forms of a task that give one of the `wanted` statuses.
+
+    Each form is a state, whether the task is leased, and whether it has failed on a worker.
+    """
     return [
         (state, leased, failed)
         for state in TaskState
@@ -141,7 +147,7 @@ def task_states_for(
 
 
 class JobAction(Enum):
-    """What people can do with a job; the value is how its activity reports that."""
+    """What people can do with a job. Each value is the word for that in the job's activity."""
 
     RUN = "Resumed"
     PAUSE = "Paused"
@@ -177,7 +183,8 @@ INEFFECTIVE_ACTIONS = {(JobStatus.FAILED, JobAction.PAUSE), (JobStatus.CANCELED,
 TASK_ACTIONS = {
     TaskStatus.QUEUED: TaskAction.REQUEUE,
     TaskStatus.SOFT_FAILED: TaskAction.REQUEUE,
-    TaskStatus.ACTIVE: TaskAction.REQUEUE,  # only a worker can make it active
+    # Only a worker can make a task active, so this request requeues it.
+    TaskStatus.ACTIVE: TaskAction.REQUEUE,
     TaskStatus.CANCELED: TaskAction.CANCEL,
     TaskStatus.FAILED: TaskAction.FAIL,
     TaskStatus.COMPLETED: TaskAction.COMPLETE,
@@ -208,8 +215,8 @@ def action_text(action: JobAction, reason: str) -> str:
 def job_action(requested: JobStatus, now: JobStatus) -> JobAction | None:
     """Return the action for a request to set a job's status from `now` to `requested`, or None.
 
-    An action is returned even if the job has the status already: in another part of the farm, which
-    is cut off, somebody may have requested something else before.
+    An action is returned even if the job has the status already: in a part of the farm that is cut
+    off, somebody may have requested something else before, and this request must win.
     """
     if (action := JOB_ACTIONS.get(requested)) is None:
         if requested is now:
@@ -219,7 +226,7 @@ def job_action(requested: JobStatus, now: JobStatus) -> JobAction | None:
             remedy="Cancel, pause or requeue the job, or set the status of single tasks.",
         )
     if action is JobAction.RUN and now in (JobStatus.FAILED, JobStatus.CANCELED):
-        return JobAction.REQUEUE  # resuming does not restart tasks that have ended
+        return JobAction.REQUEUE  # Resuming would not restart the tasks that have ended.
     if (now, action) in INEFFECTIVE_ACTIONS or (
         now is JobStatus.COMPLETED and action is not JobAction.REQUEUE
     ):
@@ -231,7 +238,10 @@ def job_action(requested: JobStatus, now: JobStatus) -> JobAction | None:
 
 
 def task_action(requested: TaskStatus, now: TaskStatus) -> TaskAction | None:
-    """As in `job_action`, a status that people decide gets an action even if the task has it."""
+    """Return the action for a request to set a task's status from `now` to `requested`, or None.
+
+    As in `job_action`, a status that people decide gets an action even if the task has it already.
+    """
     if requested is now and now in (TaskStatus.ACTIVE, TaskStatus.SOFT_FAILED, TaskStatus.PAUSED):
         return None
     if (action := TASK_ACTIONS.get(requested)) is None:

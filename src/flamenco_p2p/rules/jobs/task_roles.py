@@ -1,7 +1,7 @@
-"""Derive the role and frames of a task that has none declared. Nothing else parses a task's name.
+"""Derive the role and the frames of a task whose job type has not declared them.
 
 That concerns the job types of Flamenco and of studios, and all tasks below the level `ROLES`.
-Members store the result, so a change of it needs a new level.
+Nothing else parses a task's name. Members store the result, so changing it needs a new level.
 """
 
 from __future__ import annotations
@@ -16,10 +16,11 @@ from flamenco_p2p.rules.frames.frame_ranges import InvalidFrames, format_frames,
 from flamenco_p2p.rules.jobs.worker_commands import makes_video
 
 _FRAMES: Final = r"([0-9]+(?:[-,][0-9]+)*)"
-_MAX_DIGITS: Final = 10  # numbers with fewer need no check
+_MAX_DIGITS: Final = 10  # A frame number with fewer digits than this is always valid.
 _CHUNK: Final = re.compile(f"render-{_FRAMES}")
 _ENDING: Final = re.compile(f"[-_ ]{_FRAMES}$")
-_SHIPPED_NAMES: Final = {  # also in studios' job types that build on the shipped ones
+# Studios' job types that build on the shipped ones use these task names, too.
+_SHIPPED_NAMES: Final = {
     re.compile("test-([0-9]+)"): TaskRole.TEST,
     re.compile("test-[0-9]+-samples-([0-9]+)"): TaskRole.PROBE,
     re.compile("frame-([0-9]+)(?:-camera-[0-9]+)?-(?:sketch|slice-[0-9]+)"): TaskRole.SLICE,
@@ -29,24 +30,27 @@ _SHIPPED_NAMES: Final = {  # also in studios' job types that build on the shippe
     re.compile("video()"): TaskRole.VIDEO,
     re.compile("bake()"): TaskRole.BAKE,
 }
-_ROLES_OF_CHUNKS: Final = {  # these job types need no look at the commands
+# For these job types, a task's name is enough, and its commands are not parsed.
+_ROLES_OF_CHUNKS: Final = {
     "simple-blender-render": TaskRole.FRAME,
     "bake-then-render": TaskRole.FRAME,
     "render-image": TaskRole.IMAGE,
 }
 
 
-@lru_cache(2)  # SQL asks for the role, and then for the frames
+@lru_cache(2)  # SQL asks for the role, and then for the frames of the same task.
 def derive_role(job_type: str, name: str, commands: bytes = b"[]") -> tuple[TaskRole, str]:
     """Return a task's role and frames. Without its commands, only its name tells them."""
     chunk = _CHUNK.fullmatch(name)
     if chunk and job_type in _ROLES_OF_CHUNKS:
         return _ROLES_OF_CHUNKS[job_type], _normalized(chunk[1])
-    if job_type == "run-script":  # an item may have any name
+    # An item of a script may have any name, so only its command tells whether it is a frame.
+    if job_type == "run-script":
         is_frame = b"&frame=true&" in commands
         return TaskRole.ITEM, _normalized(name.removeprefix("frame-")) if is_frame else ""
     rendered = frames_of_task(commands)
-    if job_type == "single-image-render":  # the names of its tiles look like ranges of frames
+    # The names of this job type's tiles look like ranges of frames, but are none.
+    if job_type == "single-image-render":
         return {"merge": TaskRole.MERGE, "render": TaskRole.IMAGE}.get(
             name, TaskRole.TILE
         ), rendered

@@ -16,7 +16,7 @@ from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import MachinePresence, Worker
 from flamenco_p2p.rules.workers.presence import presence_of
 
-SECOND_ATTEMPT: Final = "a second attempt"  # in place of a task's name
+SECOND_ATTEMPT: Final = "a second attempt"  # This text stands in place of a task's name.
 
 
 class Dependency(Struct, frozen=True, kw_only=True):
@@ -29,17 +29,18 @@ class TaskFacts(Struct, frozen=True, kw_only=True):
     task: Task
     failed_by: frozenset[WorkerId] = frozenset()
     unmet_dependencies: int = 0
-    dependencies: tuple[Dependency, ...] = ()  # some unmet ones, failed and canceled ones first
-    ahead_in_job: int = 0  # ready tasks of the same job and type that come first
+    # This has only some of the unmet dependencies; failed and canceled ones come first.
+    dependencies: tuple[Dependency, ...] = ()
+    ahead_in_job: int = 0  # How many ready tasks of the same job and type come first.
 
 
 class WakeTime(NamedTuple):
     at_ms: int
-    text: str  # such as "20:00 tomorrow", for the job's submitter
+    text: str  # The time in the words of the job's submitter, such as "20:00 tomorrow".
 
 
 class JobWork(NamedTuple):
-    """What a worker does in a job. `tasks`: their names; none: it makes a second attempt."""
+    """What a worker does in a job. `tasks` has their names, and is empty for a second attempt."""
 
     job: JobId
     tasks: tuple[str, ...]
@@ -55,27 +56,32 @@ class FarmContext(Struct, frozen=True, kw_only=True):
     workers: tuple[Worker, ...]
     work: Mapping[WorkerId, JobWork] = {}
     tags: Mapping[TagId, str] = {}
-    blocked: frozenset[tuple[WorkerId, str]] = frozenset()  # from a task type of this job
-    jobs_ahead: int = 0  # with ready tasks
-    sharers: tuple[str, ...] = ()  # people and projects whose jobs take turns with it
-    tasks_ahead: int = 0  # the ready ones of `jobs_ahead`
+    # Each pair is a worker and a task type of this job from which it is blocked.
+    blocked: frozenset[tuple[WorkerId, str]] = frozenset()
+    jobs_ahead: int = 0  # How many jobs with ready tasks come before this job.
+    sharers: tuple[str, ...] = ()  # The people and projects whose jobs take turns with this job.
+    tasks_ahead: int = 0  # How many ready tasks the jobs ahead have.
     farm_is_paused: bool = False
     has_provider: bool = False
     provider_trouble: str = ""
-    held_back: bool = False  # the manager is new, and does not assign tasks of older jobs yet
+    held_back: bool = False  # True while a new manager does not assign tasks of older jobs yet.
     missing_files_reason: str = ""
-    stalled: tuple[StalledMachine, ...] = ()  # they cannot get the files of this job
-    declined: Mapping[WorkerId, str] = {}  # why they returned a task of this job, and get none now
-    is_disconnected: bool = False  # the manager's machine has no network
-    is_locked_out: bool = False  # the other machines do not admit it
-    wakeable: frozenset[WorkerId] = frozenset()  # by a call to their sleeping machines
-    wakes: Mapping[WorkerId, WakeTime] = {}  # by their schedules
-    in_use: Mapping[WorkerId, str] = {}  # why people at these machines come before this job
+    stalled: tuple[StalledMachine, ...] = ()  # These machines cannot get the job's files.
+    # These workers have returned a task of this job, and get no other now; the values say why.
+    declined: Mapping[WorkerId, str] = {}
+    is_disconnected: bool = False  # True if the manager's machine has no network.
+    is_locked_out: bool = False  # True if the other machines do not admit the manager's machine.
+    # The farm can wake the sleeping machines of these workers.
+    wakeable: frozenset[WorkerId] = frozenset()
+    wakes: Mapping[WorkerId, WakeTime] = {}  # When their schedules wake sleeping workers.
+    # The values say why the people at these machines come before this job.
+    in_use: Mapping[WorkerId, str] = {}
     trouble: Mapping[WorkerId, str] = {}
-    missing_variables: Mapping[tuple[str, str], tuple[str, ...]] = {}  # by task type and system
-    condition: Reason | None = None  # what the job waits for, or its limit
-    is_held: bool = False  # the condition keeps all its tasks from starting
-    place: str = ""  # why other jobs come first
+    # The keys are a task type and a platform; the values name variables without a value there.
+    missing_variables: Mapping[tuple[str, str], tuple[str, ...]] = {}
+    condition: Reason | None = None  # What the job waits for, or the limit that restricts it.
+    is_held: bool = False  # True if `condition` keeps all of the job's tasks from starting.
+    place: str = ""  # Why other jobs come before this job in the queue.
     presence: Mapping[WorkerId, MachinePresence] = {}
 
     def is_stalled(self, worker: Worker) -> bool:

@@ -71,9 +71,10 @@ def job_waiting_reasons(
     context: FarmContext,
     failed_by: frozenset[WorkerId] = frozenset(),
 ) -> tuple[Reason, ...]:
-    """Return at least one reason.
+    """Return what a job is waiting for; there is always at least one reason.
 
-    `ready_types`: of the tasks that could be assigned now. `failed_by`: who has failed all these.
+    `ready_types` are the types of the tasks that could be assigned now. `failed_by` has the workers
+    that have failed all of these tasks.
     """
     at_work = [
         _at_work(worker, work, context)
@@ -103,7 +104,7 @@ def job_waiting_reasons(
 
 
 def task_waiting_reasons(job: Job, facts: TaskFacts, context: FarmContext) -> tuple[Reason, ...]:
-    """Return why no worker is running a task; at least one reason."""
+    """Return why no worker is running a task; there is always at least one reason."""
     task = facts.task
     if task.status is TaskStatus.COMPLETED:
         return (Reason(Code.COMPLETED, "The task is completed."),)
@@ -133,7 +134,7 @@ def _stall_reason(machines: Sequence[StalledMachine]) -> Reason:
 
 
 def _with_condition(reasons: list[Reason], context: FarmContext) -> list[Reason]:
-    """Add what keeps some tasks of a job from machines that are free, or could be requested."""
+    """Add the job's condition or limit to the reasons, and any trouble of the machine provider."""
     if reasons and context.provider_trouble:
         remedy = f"{reasons[-1].remedy} {context.provider_trouble}".lstrip()
         reasons = [*reasons[:-1], structs.replace(reasons[-1], remedy=remedy)]
@@ -185,7 +186,10 @@ def _job_wide_reason(job: Job, context: FarmContext) -> Reason | None:
 
 
 def _with_silent_machines(pause: Reason, job: Job, context: FarmContext) -> Reason:
-    """A node that is cut off manages a farm of its own."""
+    """Add to the reason of a pause that silent machines may still be rendering.
+
+    A node that is cut off manages a farm of its own, and does not know of the pause.
+    """
     nodes = (one for one in context.workers if one.node is not None)
     silent = [n.name for n in nodes if context.presence_of(n).state is MachineState.NOT_RESPONDING]
     if not (silent and (job.tally.done or job.tally.active)):
@@ -211,7 +215,7 @@ def _failure_reason(job: Job) -> Reason:
 
 
 def _at_work(worker: Worker, work: JobWork, context: FarmContext) -> WorkerEligibility:
-    """Return what a worker does with its task: the task waits while a person needs the machine."""
+    """Return whether a worker is running its task, is gone, or has suspended it for a person."""
     code, sentence = WorkerCode.RUNNING, f"It is working on {work.text}."
     if (presence := context.presence_of(worker)).is_gone:
         code, sentence = WorkerCode.OFFLINE, f"It is {presence.text}."
@@ -229,7 +233,8 @@ def _running_reason(workers: Sequence[WorkerEligibility], context: FarmContext) 
         for one in context.workers
         if one.id in gone
     ]
-    subject = "The job" if sentences else "It"  # "It" would be the machine that has gone
+    # After a sentence about an absent machine, "It" would seem to mean that machine.
+    subject = "The job" if sentences else "It"
     if running := [one.name for one in there if one.code is WorkerCode.RUNNING]:
         sentences.append(f"{subject} runs on {join_names(running)}.")
     elif there:
@@ -253,7 +258,7 @@ def _dependency_reason(facts: TaskFacts) -> Reason:
 def _worker_reason(
     job: Job, task_type: str, failed_by: frozenset[WorkerId], context: FarmContext, ahead: int = 0
 ) -> Reason:
-    """Return why no worker runs a task that is ready. `ahead`: tasks before it in its job."""
+    """Return why no worker runs a ready task. `ahead` counts the tasks before it in its job."""
     if not context.workers:
         remedy = (
             "In Blender, press “Add This Machine to the Farm”; or start flamenco-p2p on a "
@@ -267,9 +272,10 @@ def _worker_reason(
     codes = {one.code for one in workers}
     if context.stalled and codes <= PERMANENT_OBSTACLES.keys():
         return _stall_reason(context.stalled)
-    # Machines that do not suit this job may be rendering others.
+    # The wording names this job, as machines that do not suit it may be rendering other jobs.
     work = "render this job" if task_type == BLENDER_TASK_TYPE else f"run its “{task_type}” steps"
-    if failed_by and not codes & _CAN_RUN:  # then those that failed it try again
+    # If no other worker can run the task, the workers that have failed it try again.
+    if failed_by and not codes & _CAN_RUN:
         return _worker_reason(job, task_type, frozenset(), context, ahead)
     workers.sort(key=lambda one: (-_OBSTACLE_ORDER.index(one.code), one.name, one.id))
     if free := [one.name for one in workers if one.code is WorkerCode.FREE]:

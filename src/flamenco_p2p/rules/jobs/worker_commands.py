@@ -1,10 +1,12 @@
 """Make the commands that a worker gets from those that the job type wrote.
 
-People change them with overrides, and with the variable `blenderArgs` (`rules/settings/variables`):
-anybody on the network, or in a locked farm the roles *submit* and *everything*, respectively.
+People change the commands with overrides, and with the variable `blenderArgs`
+(`rules/settings/variables`). In an open farm, anybody on the network may do both. In a locked farm,
+overrides need the role *submit*, and variables the role *everything*.
+
 Besides this, only the worker changes Blender's command line: `worker/tasks` fills in the folders
-and says what to render, `worker/commands` adds device, add-ons and scripts and limits its rights,
-and `worker/blender` splits it for an open Blender.
+and says what to render, `worker/commands` adds device, add-ons and scripts and limits Blender's
+rights, and `worker/blender` splits the line for a Blender that stays open.
 """
 
 from __future__ import annotations
@@ -25,8 +27,9 @@ from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.frames.overrides import override_script
 from flamenco_p2p.rules.settings.variables import VariableTable
 
-SCRIPT_PARAMETER: Final = "overrides"  # of the command for a video
-PROBE_PARAMETER: Final = "probeSamples"  # replaces the samples of its job
+# A video command gets the script of the overrides in this parameter.
+SCRIPT_PARAMETER: Final = "overrides"
+PROBE_PARAMETER: Final = "probeSamples"  # This sample count replaces that of the task's job.
 _CHOSEN_SCENE: Final = "bpy.context.window.scene = "
 
 VIDEO_COMMAND: Final = "frames-to-video"
@@ -35,11 +38,15 @@ FRAMES_PARAMETER: Final = "renderedFrames"
 RENDERED_BY_PARAMETER: Final = "renderedBy"
 IS_PREVIEW_PARAMETER: Final = "isPreview"
 IS_FINAL_PARAMETER: Final = "isFinal"
-FINAL_SUFFIX: Final = "-final"  # a preview's name ends with a frame, so the two never meet
+# A preview's name ends with a frame number, so it never equals a final video's name.
+FINAL_SUFFIX: Final = "-final"
 
 
 def has_braces_in_path(commands: bytes) -> bool:
-    """Return whether the job's name may matter to `commands_for_worker`; it rarely does."""
+    """Return whether a path in these commands has a brace, which is rare.
+
+    Only then does `commands_for_worker` need the job's name, to tell it from a variable.
+    """
     return re.search(rb'[/\\]"?[^"/\\]*\{\w', commands) is not None
 
 
@@ -51,7 +58,7 @@ def commands_for_worker(
     job_name: str = "",
 ) -> bytes:
     if not overrides and b"{" not in commands.replace(b'{"', b""):
-        return commands  # no variables: all braces start a JSON object
+        return commands  # There are no variables, as every brace starts a JSON object.
     changed = apply_overrides(msgspec.json.decode(commands), overrides)
     for command in changed:
         if isinstance(parameters := command["parameters"], dict):
@@ -64,13 +71,14 @@ def commands_for_worker(
 def apply_overrides(
     commands: Sequence[Mapping[str, Any]], overrides: Mapping[str, OverrideValue]
 ) -> list[dict[str, Any]]:
-    """Return a task's commands, of which those that open a .blend in Blender set the overrides."""
+    """Return a task's commands, changed so that Blender applies the job's overrides."""
     changed = [dict(command) for command in commands]
     for command in changed:
         parameters = command.get("parameters")
         if command.get("name") == "blender-render" and isinstance(parameters, dict):
             args = parameters.get("args")
-            if samples := parameters.get(PROBE_PARAMETER):  # the last one wins
+            # The samples are moved to the end of the overrides, as the last override wins.
+            if samples := parameters.get(PROBE_PARAMETER):
                 overrides = {k: v for k, v in overrides.items() if k != "samples"}
                 overrides["samples"] = samples
             if overrides and parameters.get("blendfile") and isinstance(args, list):
@@ -81,14 +89,17 @@ def apply_overrides(
 
 
 def _with_script(args: Sequence[Any], overrides: Mapping[str, OverrideValue]) -> list[Any]:
-    """Return Blender's arguments with the script, after the choice of the scene."""
+    """Return Blender's arguments with the script that applies the overrides.
+
+    The script comes after the choice of the scene, so that it changes that scene.
+    """
     scenes = [
         at + 1
         for at, (option, value) in enumerate(pairwise(map(str, args)), 1)
         if option in ("-S", "--scene") or (option == "--python-expr" and _CHOSEN_SCENE in value)
     ]
     at = scenes[0] if scenes else 0
-    # Without an exit code, Blender would render after an error, too.
+    # Without an exit code, Blender would render even after an error in the script.
     script = ["--python-exit-code", "1", "--python-expr", override_script(overrides)]
     return [*args[:at], *script, "--python-exit-code", "0", *args[at:]]
 
@@ -111,14 +122,16 @@ def is_automatic_preview(role: TaskRole, commands: bytes) -> bool:
 def add_rendered_frames(
     role: TaskRole, commands: bytes, dependency_commands: Iterable[bytes], settings: bytes = b"{}"
 ) -> bytes:
-    """Return a video's commands with the frames of the tasks on which it depends.
+    """Return a video task's commands, with the frames of the tasks on which it depends added.
 
     Job types only name the folder, which may also have frames of other jobs, earlier attempts, the
-    other eye and other passes. A job that has its frames is complete without its preview.
+    other eye and other passes. A video is also marked if it is only a preview: a job that has its
+    frames is complete without that.
 
     Two of the added lists belong together, item by item: Blender's output path, such as
     `/shot/######`, and the frames that were rendered to it. The third has the Blender, its
-    arguments, the file and the scene. `settings`: the job's, with the frames that it began with.
+    arguments, the file and the scene. `settings` are the job's, and name the frames that it began
+    with.
     """
     frames: dict[str, set[int]] = {}
     rendered_by: list[str] = []
@@ -136,13 +149,14 @@ def add_rendered_frames(
                 FRAMES_PARAMETER: [format_frames(path_frames) for path_frames in frames.values()],
                 RENDERED_BY_PARAMETER: rendered_by,
             } | command["parameters"]
-            with suppress(Refused, KeyError):  # its job type has other settings or parameters
+            # Another job type may lack these settings or parameters; its video keeps its name.
+            with suppress(Refused, KeyError):
                 _widen_name(command["parameters"], settings, chain(*frames.values()))
     return msgspec.json.encode(parsed)
 
 
 def _widen_name(video: dict[str, Any], settings: bytes, rendered: Iterable[int]) -> None:
-    """If a video is named after the submitted frames, include those that were added later."""
+    """If a video's name has the submitted frame range, widen that to include added frames."""
     lists = msgspec.json.decode(settings)["frames"], video.get("skippedFrames")
     submitted = parse_frames(",".join(map(str, filter(None, lists))))
     old, new = (

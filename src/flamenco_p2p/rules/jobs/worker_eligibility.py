@@ -84,7 +84,7 @@ def _blender_obstacle(job: Job, worker: Worker) -> tuple[WorkerCode, str]:
 
 
 def _device_obstacle(job: Job, worker: Worker) -> tuple[WorkerCode, str]:
-    """Return what a worker lacks whose Blender can open the job's file."""
+    """Return which device or memory a worker lacks, given that its Blender version fits."""
     need = job.spec.device
     known = [one.devices for one in worker.blenders if one.devices is not UNSET]
     size_mib = max((one.memory_mib for one in known), default=0)
@@ -137,7 +137,7 @@ def _temporary_obstacle(job: Job, context: FarmContext, worker: Worker) -> tuple
 def no_suitable_worker(
     job: Job, task_type: str, context: FarmContext, best: WorkerEligibility
 ) -> Reason:
-    """Return what even the most suitable worker, `best`, lacks."""
+    """Return why no worker suits a task, by what even the most suitable worker, `best`, lacks."""
     code = PERMANENT_OBSTACLES[best.code]
     suitable = next(one for one in context.workers if one.id == best.id)
     has_blender = any(one.blenders for one in context.workers)
@@ -261,7 +261,7 @@ def _memory_text(mib: int) -> str:
 
 
 def _work_of(task_type: str) -> str:
-    """Return what machines do with a job's tasks of a type, to follow "can"."""
+    """Return a phrase for running tasks of a type, such as "render frames", to follow "can"."""
     return "render frames" if task_type == BLENDER_TASK_TYPE else f"run “{task_type}” steps"
 
 

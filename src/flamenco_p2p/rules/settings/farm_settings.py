@@ -45,11 +45,14 @@ UPDATE_TO: Final = "update_to"
 
 T = TypeVar("T")
 _Kind = SettingKind
-_described: list[Setting] = []  # in the order of the fields of `FarmSettings`
+_described: list[Setting] = []  # This list has the order of the fields of `FarmSettings`.
 
 
 def _flamenco(default: T, key: str, kind: SettingKind, description: str, **more: Any) -> T:
-    """Describe the next field of `FarmSettings`, which Flamenco has, too; return its default."""
+    """Register the next field of `FarmSettings` as a setting that Flamenco has, too.
+
+    Return `default`, so that the call can stand as the field's default value.
+    """
     _described.append(Setting(key, "", kind, description, **more))
     return default
 
@@ -184,7 +187,10 @@ SETTINGS: Final[Mapping[str, Setting]] = {
 
 
 def encode_value(key: str, value: object) -> str:
-    """Return a value as stored JSON text. Raises `InvalidSetting`, `InvalidVariable`."""
+    """Check a setting's value, and return it as the JSON text that is stored.
+
+    Raises `InvalidSetting` and `InvalidVariable`.
+    """
     if key.startswith(VARIABLES_PREFIX):
         name = key.removeprefix(VARIABLES_PREFIX)
         return msgspec.json.encode(render_variable(parse_variable(name, value))).decode()
@@ -201,7 +207,10 @@ def setting_of(key: str) -> Setting:
 
 
 def parse_settings(values: Mapping[str, str | None]) -> FarmSettings:
-    """Use defaults for invalid values: a newer version may have stored them."""
+    """Return the farm's settings from their stored JSON texts.
+
+    Invalid values are replaced by defaults, because a newer version may have stored them.
+    """
     known: dict[str, Any] = {}
     variables = {variable.name: variable for variable in DEFAULT_VARIABLES}
     for key, text in values.items():
@@ -221,7 +230,7 @@ def parse_settings(values: Mapping[str, str | None]) -> FarmSettings:
 
 
 def setting_value(settings: FarmSettings, key: str) -> object:
-    """Return the value of a setting as JSON has it."""
+    """Return the value of a setting in the form that JSON uses, such as "10m0s" for a duration."""
     setting = SETTINGS[key]
     value = getattr(settings, setting.field)
     if setting.kind is SettingKind.DURATION:

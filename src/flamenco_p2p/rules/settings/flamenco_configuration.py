@@ -1,7 +1,7 @@
 """Convert between the farm's settings and Flamenco's configuration file.
 
-No such file exists: Flamenco's API reads and writes it as JSON. Settings of a single machine are in
-it, but cannot be changed through it.
+No such file exists on disk: Flamenco's API reads and writes its content as JSON. The content
+includes settings of a single machine, but these cannot be changed through it.
 """
 
 from __future__ import annotations
@@ -35,7 +35,10 @@ _IN_FILE: Final = [setting for setting in SETTINGS.values() if not setting.is_ex
 def render_configuration(
     current: FarmSettings, *, farm_name: str, machine: Mapping[str, str]
 ) -> dict[str, Any]:
-    """Return the file's content, without secrets. `machine`: settings of the answering machine."""
+    """Return the content of Flamenco's configuration file for this farm, without secrets.
+
+    `machine` has the settings of the machine that answers.
+    """
     file: dict[str, Any] = {"_meta": {"version": FORMAT_VERSION}, **machine}
     for setting in _IN_FILE:
         *parents, last = setting.key.split(".")
@@ -55,11 +58,11 @@ def changed_settings(
     farm_name: str,
     set_variables: Collection[str],
 ) -> dict[str, object]:
-    """Return the settings that differ in a file; None resets a setting to its default.
+    """Return the settings that a configuration file changes; None resets one to its default.
 
-    Settings that are missing in the file do not change. If it has variables, those in
-    `set_variables` that are missing are reset. An empty password does not change the stored one, as
-    it is never shown, unless the user name becomes empty, too. Raises `InvalidSetting`,
+    Settings that are missing in the file do not change. If the file has variables, those in
+    `set_variables` that it lacks are reset. An empty password does not change the stored password,
+    as that is never shown, unless the user name becomes empty, too. Raises `InvalidSetting` and
     `InvalidVariable`.
     """
     if _value_at(file, "_meta.version") not in (_MISSING, FORMAT_VERSION):
@@ -94,7 +97,7 @@ def settings_from_setup_assistant(
 ) -> dict[str, object]:
     """Return the settings that Flamenco's setup assistant sends. Raises `InvalidSetting`.
 
-    `source`: how the Blender at `path` was found when the person entered `input_`.
+    The person has entered `input_`, and `source` says how the Blender at `path` was found.
     """
     if not storage.strip():
         raise InvalidSetting("No folder is given for the shared storage.")
@@ -129,7 +132,7 @@ def _changed_variables(
     }
     for name, value in new_variables.items():
         if name == JOBS_VARIABLE:
-            continue  # set by the farm itself, as in Flamenco
+            continue  # As in Flamenco, the farm sets this variable itself.
         text = encode_value(f"{VARIABLES_PREFIX}{name}", value)
         if text != msgspec.json.encode(current_variables.get(name)).decode():
             changes[f"{VARIABLES_PREFIX}{name}"] = value

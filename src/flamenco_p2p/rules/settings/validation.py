@@ -40,18 +40,18 @@ class InvalidSetting(Refused):
 
 class SettingKind(StrEnum):
     TEXT = "text"
-    FOLDER = "folder"  # text: an absolute path, or ""
-    BROKER = "broker"  # text: an address, or ""
-    WEBHOOK = "webhook"  # text: an address, or ""
-    HOURS = "hours"  # text like 22:00-07:00, or ""
-    MAIL_SERVER = "mail-server"  # text: an address, or ""
-    ADDRESS = "address"  # text: a mail address, or ""
-    ADDRESSES = "addresses"  # text: mail addresses, or ""
-    AMOUNTS = "amounts"  # text like: denoiser 3, nas 10
+    FOLDER = "folder"  # The value is an absolute path, or "".
+    BROKER = "broker"  # The value is the URL of an MQTT broker, or "".
+    WEBHOOK = "webhook"  # The value is the URL of a chat's webhook, or "".
+    HOURS = "hours"  # The value is a text like 22:00-07:00, or "".
+    MAIL_SERVER = "mail-server"  # The value is the URL of an SMTP server, or "".
+    ADDRESS = "address"  # The value is a mail address, or "".
+    ADDRESSES = "addresses"  # The value is a text with any number of mail addresses.
+    AMOUNTS = "amounts"  # The value is a text like "denoiser 3, nas 10".
     FLAG = "flag"
     COUNT = "count"
-    DURATION = "duration"  # text like 1h30m0s
-    NETWORKS = "networks"  # a list of texts like 10.1.0.0/16
+    DURATION = "duration"  # The value is a text like 1h30m0s.
+    NETWORKS = "networks"  # The value is a list of texts like 10.1.0.0/16.
 
 
 _KIND_DESCRIPTIONS: Final = {
@@ -68,9 +68,9 @@ class Setting(Struct, frozen=True):
     kind: SettingKind
     description: str
     minimum: int = 0
-    secret: bool = False  # never shown
-    is_extension: bool = False  # Flamenco does not have it
-    level: int = 7  # from this level of the farm's tables on, all members know it
+    secret: bool = False  # The value of a secret setting is never shown.
+    is_extension: bool = False  # True if Flamenco does not have this setting.
+    level: int = 7  # From this level of the farm's tables on, all members know the setting.
 
 
 def shared_storage_problem(path: str) -> str:
@@ -91,7 +91,7 @@ def shared_storage_problem(path: str) -> str:
 
 
 def validate_value(setting: Setting, value: object) -> object:
-    """Return a value in the form in which it is stored. Raises `InvalidSetting`."""
+    """Check a value, and return it in the form in which it is stored. Raises `InvalidSetting`."""
     subject = f"The setting “{setting.key}”"
     match setting.kind, value:
         case SettingKind.FLAG, bool():
@@ -142,7 +142,10 @@ def _validate_networks(value: list[str], subject: str) -> list[str]:
 
 
 def check_text(text: str, what: str, most: int = MAX_TEXT_LENGTH) -> None:
-    """Raise `InvalidSetting` if a text is too long or has invalid characters. `what` names it."""
+    """Raise `InvalidSetting` if a text is too long or has invalid characters.
+
+    `what` names the text in the error message.
+    """
     if len(text) > most or re.search(r"[\x00-\x1f\ud800-\udfff]", text):
         raise InvalidSetting(f"{what} is longer than {most} characters, or contains invalid ones.")
 

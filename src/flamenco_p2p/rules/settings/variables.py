@@ -28,8 +28,9 @@ _REFERENCE: Final = re.compile(r"\{([^{}]+)\}")
 _SEPARATORS: Final = "/\\"
 _IDENTIFIER: Final = re.compile(r"[A-Za-z_]\w*")
 
-JOBS_VARIABLE: Final = "jobs"  # set by the farm
-# Set by each worker for each task: the folders of the job's copied files, and of its outputs.
+JOBS_VARIABLE: Final = "jobs"  # The farm sets this variable itself.
+# Each worker sets these two for each task: the folder of the job's copied files, and the folder of
+# its outputs.
 CHECKOUT_VARIABLE: Final = "checkout"
 OUTPUTS_VARIABLE: Final = "outputs"
 _TASK_FOLDERS: Final = frozenset({CHECKOUT_VARIABLE, OUTPUTS_VARIABLE})
@@ -39,19 +40,19 @@ MAX_VALUES: Final = 100
 
 
 class InvalidVariable(Refused):
-    """A variable whose name cannot be recognized in a text, or whose value matches any path."""
+    """A variable's name could not be recognized in a text, or its value would match any path."""
 
 
 class VariableValue(Struct, frozen=True):
     value: str
     platforms: tuple[str, ...] = (ALL,)
-    audience: str = ALL  # or one of `AUDIENCES`
+    audience: str = ALL  # This is `ALL`, or one of `AUDIENCES`.
 
 
 class Variable(Struct, frozen=True):
     name: str
     is_twoway: bool
-    values: tuple[VariableValue, ...]  # of two that fit equally well, the later one is used
+    values: tuple[VariableValue, ...]  # Of two values that fit equally well, the later one is used.
 
     def __post_init__(self) -> None:
         if not _REFERENCE.fullmatch(f"{{{self.name}}}"):
@@ -88,17 +89,24 @@ class VisibleVariable(NamedTuple):
 
 
 class VariableTable:
-    """`{jobs}`, and paths without variables, are in the format of `manager_platform`."""
+    """Replaces the farm's variables in texts, and converts paths between platforms.
+
+    `{jobs}`, and paths without variables, are in the format of `manager_platform`.
+    """
 
     def __init__(self, variables: Iterable[Variable], *, manager_platform: str) -> None:
         by_name = {variable.name: variable for variable in variables}
         self._variables = [by_name[name] for name in sorted(by_name)]
         self._names = frozenset(by_name)
         self._manager_platform = manager_platform
-        self._visible: dict[tuple[str, str], dict[str, VisibleVariable]] = {}  # those asked for
+        # This caches `values_for`, by audience and platform.
+        self._visible: dict[tuple[str, str], dict[str, VisibleVariable]] = {}
 
     def values_for(self, audience: str, platform: str) -> Mapping[str, VisibleVariable]:
-        """Return the variables with a value there, by name. Folders have no trailing separator."""
+        """Return the variables that have a value for an audience on a platform, by name.
+
+        Folders have no trailing separator.
+        """
         if (known := self._visible.get((audience, platform))) is not None:
             return known
         visible = self._visible[audience, platform] = {}
@@ -160,8 +168,8 @@ class VariableTable:
     ) -> tuple[str, ...]:
         """Return the variables in a task's commands without a value for workers on a platform.
 
-        In a program (`exe`) these are all names in braces; elsewhere only those of variables, as
-        braces may belong to the name of a file.
+        In the parameter `exe`, all names in braces count. Elsewhere only the names of known
+        variables do, as braces may belong to the name of a file.
         """
         visible = self.values_for("workers", platform)
         missing: set[str] = set()
@@ -176,11 +184,11 @@ class VariableTable:
         return tuple(sorted(missing - visible.keys()))
 
     def has_gaps(self, platform: str) -> bool:
-        """Return whether a variable has no value for workers on a platform."""
+        """Return whether any variable lacks a value for workers on a platform."""
         return len(self.values_for("workers", platform)) < len(self._names)
 
     def has_differing_folders(self) -> bool:
-        """Return whether a shared folder has more than one path."""
+        """Return whether any shared folder has different paths on different platforms."""
         folders = (one.values for one in self._variables if one.is_twoway)
         return any(len({each.value for each in values}) > 1 for values in folders)
 
@@ -195,7 +203,7 @@ class VariableTable:
     def translate_path(self, platform: str, path: str) -> str:
         """Return a folder's path on `platform`, given its path on any platform.
 
-        A path that is valid on several platforms is first read as one of the wanted platform.
+        A path that is valid on several platforms is first read as a path of the wanted platform.
         Without a fitting variable the path does not change.
         """
         here = self._folders("workers", platform)
@@ -239,7 +247,10 @@ def _value_for(variable: Variable, audience: str, platform: str) -> str | None:
 
 
 def _names_in(value: object) -> set[str]:
-    """Return the names in braces, except below a job's own folder, where they belong to files."""
+    """Return the names in braces in a parameter's value.
+
+    Paths below a job's own folders are skipped, as braces there belong to the names of files.
+    """
     texts = value if isinstance(value, list) else [value]
     return {
         name
@@ -252,7 +263,7 @@ def _names_in(value: object) -> set[str]:
 def _expand_names(
     text: str, values: Mapping[str, str], within: frozenset[str] = frozenset()
 ) -> str:
-    """Return `text` with names replaced, also those in values; a name in its own value stays."""
+    """Replace each `{name}` in `text`, recursively; a name inside its own value stays as it is."""
 
     def value_of(reference: re.Match[str]) -> str:
         name = reference[1]
@@ -264,7 +275,7 @@ def _expand_names(
 
 
 def _expand_folders(text: str, folders: Mapping[str, str]) -> str:
-    """Return `text` with its folders replaced; a root (`/`) does not double the next separator."""
+    """Replace each `{name}` of a folder by its path; a root (`/`) doubles no separator."""
 
     def path_of(reference: re.Match[str]) -> str:
         folder = folders.get(reference[1])
@@ -279,7 +290,10 @@ def _expand_folders(text: str, folders: Mapping[str, str]) -> str:
 def _replace_folder(
     text: str, folders: Mapping[str, str], platform: str, *, ignore_case: bool
 ) -> str:
-    """Replace the folder that contains `text` by `{name}`: the longest, then the first by name."""
+    """Replace the start of the path `text` by the `{name}` of the folder that contains it.
+
+    Of several such folders, the longest is used, and then the first by name.
+    """
     lengths = {
         name: len(folder.rstrip(_SEPARATORS))
         for name, folder in folders.items()

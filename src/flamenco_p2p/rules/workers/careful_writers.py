@@ -1,4 +1,4 @@
-"""Tell which programs look at a file before they replace it; all others overwrite it in place.
+"""Tell which versions check a file before they replace it; all others overwrite it in place.
 
 The add-on contains a copy of this file, so it uses only the standard library of Python 3.10.
 """
@@ -19,9 +19,10 @@ def is_careful_version(version: str) -> bool:
 
 
 def is_careful_worker(software: str) -> bool:
-    """`software`: the product and version with which a worker has signed on.
+    """Return whether a worker keeps people's files in a shared folder, instead of overwriting.
 
-    An older manager would drop a field of its own, but every manager stores and lists this one.
+    `software` is the product and version with which the worker has signed on. A new field would not
+    do: an older manager would drop it, but every manager stores and lists this text.
     """
     product, _, version = software.partition(" ")
     return product == _PRODUCT and is_careful_version(version)

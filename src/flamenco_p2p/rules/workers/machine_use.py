@@ -1,7 +1,7 @@
 """Decide for whom a machine renders, from what is known about the people there.
 
-A machine that nobody uses renders for everybody; one in use only renders its own person's jobs. A
-schedule comes first: a worker that sleeps asks for nothing.
+A machine that nobody uses renders for everybody; a machine in use only renders its own person's
+jobs. A sleep schedule comes first: a worker that sleeps asks for no tasks.
 """
 
 from __future__ import annotations
@@ -24,21 +24,27 @@ _IN_SESSION: Final = "Start flamenco-p2p on the desktop of the person who works 
 class Presence(Struct, frozen=True, kw_only=True):
     """What is known about the people at this machine."""
 
-    idle_s: float | None  # since the last input; infinite: no keyboard and mouse, or no login
-    unknown: str = ""  # why `idle_s` is None
-    occupied_by: str = ""  # what else shows that a person needs it, such as “a full-screen program”
+    # Seconds since the last input; infinite without keyboard and mouse, or without a login.
+    idle_s: float | None
+    unknown: str = ""  # Why `idle_s` is None.
+    # What else shows that a person needs the machine, such as “a full-screen program”.
+    occupied_by: str = ""
     on_battery: bool = False
 
 
 class Judgement(Struct, frozen=True, kw_only=True):
     takes: Takes = Takes.EVERYTHING
-    reason: str = ""  # why the machine does not render everybody's jobs
-    is_gentle: bool = False  # its programs give way to all others
-    may_hold: bool = True  # tasks that may not run can wait here, as this will change by itself
+    reason: str = ""  # Why the machine does not render everybody's jobs.
+    is_gentle: bool = False  # True if the farm's programs must give way to all other programs.
+    # True if a task that may not run now can wait on this machine, as that will change by itself.
+    may_hold: bool = True
 
 
 class MachineUse:
-    """Judges one machine over time. `started_by_hand`: not by the system at login or boot."""
+    """Decides over time for whom one machine renders.
+
+    `started_by_hand` says that a person has started the node, not the system at login or boot.
+    """
 
     def __init__(self, *, started_by_hand: bool, now_s: float) -> None:
         self._has_consent = started_by_hand
@@ -74,7 +80,7 @@ class MachineUse:
 
 
 def is_person_there(presence: Presence, away_after_s: float) -> bool:
-    """Return whether somebody is seen to use a machine, whomever it renders for."""
+    """Return whether somebody is seen to use a machine, no matter for whom it renders."""
     has_input = presence.idle_s is not None and presence.idle_s < away_after_s
     return has_input or (bool(presence.occupied_by) and presence.idle_s != math.inf)
 
@@ -91,8 +97,9 @@ def submitter_name(submitter: str) -> str:
 def is_own_job(submitter: str, person: str, known_names: Collection[str]) -> bool:
     """Return whether a job was submitted on a person's machine, or under that person's name.
 
-    Both are USER@HOST, or "" if unknown. `known_names`: `submitter_name` of all submitters. With
-    only one, all machines are that person's: a laptop and a spare desktop render everything.
+    `submitter` and `person` are USER@HOST, or "" if unknown. `known_names` has the `submitter_name`
+    of all submitters. If there is only one, all machines are that person's: a laptop and a spare
+    desktop render everything.
     """
     if len(known_names) <= 1:
         return True
@@ -101,12 +108,12 @@ def is_own_job(submitter: str, person: str, known_names: Collection[str]) -> boo
 
 
 def _host(submitter: str) -> str:
-    """Return the host without its domain, which not every program adds."""
+    """Return the host in USER@HOST without its domain, which not every program adds."""
     return submitter.partition("@")[2].strip().casefold().partition(".")[0]
 
 
 class UnknownUse(StrEnum):
-    """Why it is unknown whether somebody uses a machine; completes “renders gently: …”."""
+    """Why it is unknown whether somebody uses a machine; each value follows “renders gently:”."""
 
     WAYLAND = "this Wayland desktop does not tell when it is used"
     DISPLAY = "the display cannot be read"

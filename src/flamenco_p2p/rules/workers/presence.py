@@ -1,7 +1,7 @@
 """Decide whether a machine is there, and say so in the words that page, panel and commands show.
 
-A stored status is only what a worker said last. An `Absence` comes before it, and both come before
-what people do at the machine.
+A stored status is only what a worker said last. An observed `Absence` overrides that status, and
+both override what people do at the machine.
 """
 
 from __future__ import annotations
@@ -24,16 +24,16 @@ from flamenco_p2p.farm.workers import (
 )
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 
-MIN_WORKER_SILENCE_MS: Final = 25_000  # Flamenco's worker reports every ten seconds during a task
+MIN_WORKER_SILENCE_MS: Final = 25_000  # Flamenco's worker reports every ten seconds during a task.
 _MAX_NAMED: Final = 3
 _SIGNED_OFF: Final = (WorkerStatus.OFFLINE, WorkerStatus.NEW)
 AWAY_STATUSES: Final = (*_SIGNED_OFF, WorkerStatus.ERROR)
 
 
 class Others(Enum):
-    """Whether other machines can take the tasks of an absent one, and where these move then.
+    """Whether other machines can take the tasks of an absent machine.
 
-    A free machine may repeat them sooner.
+    Each value says where the tasks move then. A free machine may repeat them sooner.
     """
 
     NONE = "back to the queue in {}"
@@ -50,9 +50,10 @@ def absence_of(
     timeout_ms: int,
     has_tasks: bool,
 ) -> Absence | None:
-    """Return how a worker has gone without signing off; None if it has not.
+    """Return how a worker has gone without signing off; None if it is there or has signed off.
 
-    `contact`: with its node; None if the farm lists none. `silent_ms`: since its last request.
+    `contact` is the state of the connection with its node, or None if the farm lists no such node.
+    `silent_ms` is the time since the worker's last request.
     """
     if contact is None:
         limit_ms = max(MIN_WORKER_SILENCE_MS, timeout_ms / 2)
@@ -64,7 +65,8 @@ def absence_of(
     if contact is Contact.UNKNOWN:
         return before
     if contact is Contact.SILENT and before is not None and before.contact is Contact.ENDED:
-        contact = before.contact  # a refusal shows only after each call
+        # A refused connection shows only just after each dialling, so it is remembered in between.
+        contact = before.contact
     left_s = max(1, math.ceil((timeout_ms - silent_ms) / 1000))
     return Absence(contact, left_s if has_tasks and timeout_ms else None)
 
@@ -88,11 +90,12 @@ def presence_of(
     is_firewalled: bool = False,
     job: str = "",
 ) -> MachinePresence:
-    """`running`, `held`: its tasks. `others`: the machines that could take them.
+    """Return the state of a worker's machine, with a text for people.
 
-    `repeated`: those at which another machine makes a second attempt. `is_on`: its node responds.
-    `job`: the title of its tasks' job, if people could think of another one.
-    `is_firewalled`: this machine would not notice its return.
+    `running` and `held` are the worker's tasks, and `repeated` those at which another machine makes
+    a second attempt. `others` says whether other machines could take them. `job` is the title of
+    their job, given only if people could think of another job. `is_on` says that the worker's node
+    responds, and `is_firewalled` that this machine would not notice its return.
     """
     use = availability or Availability()
     if is_on and absence is None and worker.status in AWAY_STATUSES:
@@ -109,7 +112,7 @@ def presence_of(
     if running or use.second_attempt is not None:
         return MachinePresence(MachineState.RENDERING, "rendering")
     if use.takes is Takes.EVERYTHING:
-        # Flamenco's own workers list no Blenders, but offer the type.
+        # Flamenco's own workers list no Blenders, but offer the task type.
         if worker.node and not worker.blenders and BLENDER_TASK_TYPE not in worker.task_types:
             return MachinePresence(MachineState.UNAVAILABLE, "without a working Blender")
         state = MachineState.FAILING if use.trouble else MachineState.READY
@@ -121,7 +124,8 @@ def presence_of(
 
 def use_text(use: Availability) -> str:
     """Return why a machine that is there does not render for everybody."""
-    return "in use" if use.is_asleep or not use.reason else use.reason  # it has only just woken
+    # A machine that still reports sleep has only just woken, so its reason is outdated.
+    return "in use" if use.is_asleep or not use.reason else use.reason
 
 
 def _absent(
@@ -150,7 +154,7 @@ def _absent(
 
 
 def _tasks_do(tasks: Sequence[TaskLabel], verb: str, job: str = "") -> str:
-    """Return "frame 3 moves" or "frames 3, 5-8 move"."""
+    """Return tasks with a verb in the right number: "frame 3 moves" or "frames 3, 5-8 move"."""
     frames = [one.frames for one in tasks if one.role.is_picture and one.frames]
     if len(frames) == len(tasks) <= _MAX_NAMED:
         text = ",".join(frames).replace(",", ", ")

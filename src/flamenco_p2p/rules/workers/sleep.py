@@ -25,9 +25,10 @@ from flamenco_p2p.farm.text import DAY_NAMES
 from flamenco_p2p.farm.workers import SleepSchedule, Worker
 
 DAY_MINUTES: Final = 24 * 60
-_DAYS_AROUND: Final = range(-8, 9)  # with one weekday, boundaries are a week apart
+# With only one weekday in a schedule, its boundaries are a week apart.
+_DAYS_AROUND: Final = range(-8, 9)
 _SECOND: Final = timedelta(seconds=1)
-_ENDLESS_AFTER: Final = timedelta(days=8)  # longer than a week: the status never changes
+_ENDLESS_AFTER: Final = timedelta(days=8)  # A status that lasts longer than a week never changes.
 _WEEKDAYS: Final = (0, 1, 2, 3, 4)
 _WORK_START: Final = 8 * 60
 _WORK_END: Final = 19 * 60
@@ -40,20 +41,21 @@ PRESETS: Final = {
     ),
     "weekends": SleepSchedule(is_active=True, days=_WEEKDAYS),
 }
-"""Schedules, named after the times when their workers render."""
+"""These schedules are named after the times at which their workers render."""
 
 
 _NEVER: Final = datetime.max.replace(tzinfo=UTC)
 
 PATIENCE_S: Final = 15.0
-"""How long tasks wait for machines that are awake."""
+"""How long tasks wait for machines that are awake, before a sleeping machine is woken."""
 REST_S: Final = 60.0
-"""How long a machine sleeps at least: whoever has just sent it to sleep may still be there."""
+"""How long a machine sleeps at least, as whoever has just sent it to sleep may still be there."""
 INTERVAL_S: Final = 30.0
 MAX_CALLS: Final = 3
 FORGET_AFTER_S: Final = 3600.0
 """How long to leave a machine alone if it did not wake, or took no task when it did."""
-# A worker that signs off is offline: its machine was shut down, or its user stopped the node.
+# Only workers with these statuses may have fallen asleep. An offline worker has signed off: its
+# machine was shut down, or its user stopped the node.
 _VANISHED: Final = frozenset({WorkerStatus.AWAKE, WorkerStatus.ERROR})
 
 MAY_FALL_ASLEEP: Final = (
@@ -68,17 +70,20 @@ ALLOW_AWAKE: Final = (
     "Switch off automatic suspend, also for the login screen, or let the node prevent sleep:\n"
     f"echo '{_POLKIT_RULE}' | sudo tee /etc/polkit-1/rules.d/50-flamenco-p2p.rules"
 )
-"""Advice, and a command in a line of its own."""
+"""The advice for a machine that may fall asleep; its last line is a command."""
 
 
 class SchedulePeriod(NamedTuple):
     status: WorkerStatus
     since: datetime
-    until: datetime  # excluded
+    until: datetime  # This instant already belongs to the next period.
 
 
 def period_at(schedule: SleepSchedule, zone: tzinfo, instant: datetime) -> SchedulePeriod:
-    """Return the period at an instant of an active schedule; its times are in `zone`."""
+    """Return the period of an active schedule that contains an instant.
+
+    The schedule's times are local times in `zone`.
+    """
     today = instant.astimezone(zone).date()
     days = (today + timedelta(days=offset) for offset in _DAYS_AROUND)
     sleeps = [
@@ -167,7 +172,8 @@ def _first_instant(local: datetime) -> datetime:
     shown_local = after.astimezone(local.tzinfo)
     if shown_local.replace(tzinfo=None) == local.replace(tzinfo=None):
         return after
-    before = local.replace(fold=1).astimezone(UTC)  # with the offset after the change
+    # `fold=1` applies the offset from after the change of the clocks.
+    before = local.replace(fold=1).astimezone(UTC)
     while after - before > _SECOND:
         middle = before + (after - before) // _SECOND // 2 * _SECOND
         if middle.astimezone(local.tzinfo).utcoffset() == shown_local.utcoffset():
@@ -190,12 +196,15 @@ def find_zone(name: str) -> tzinfo:
 
 
 class ReadyWork(Struct, frozen=True):
-    tasks: int  # of one job
-    workers: frozenset[WorkerId]  # sleeping ones that can do them
+    tasks: int  # How many tasks of one job are ready.
+    workers: frozenset[WorkerId]  # The sleeping workers that can do these tasks.
 
 
 class WakeCalls(Struct, frozen=True):
-    """Wake-up calls to a machine, by the steady clock. `needed_s`: since when it is needed."""
+    """The wake-up calls that were sent to a machine, which is needed since `needed_s`.
+
+    Times are on the steady clock.
+    """
 
     needed_s: float
     sent: int = 0
@@ -215,10 +224,10 @@ class WakeCalls(Struct, frozen=True):
 def may_be_woken(
     worker: Worker, scheduled: WorkerStatus, *, was_asleep: bool, turned_off: WhenDone | None = None
 ) -> bool:
-    """Return whether people and the worker's schedule let it work, now that its node is silent.
+    """Return whether the farm may wake a silent machine, by people's wishes and its schedule.
 
-    `was_asleep`: people or the schedule had put the worker to sleep before.
-    `turned_off`: what its machine did when the queue was done; the farm then signs the worker off.
+    `was_asleep` says that people or the schedule had put the worker to sleep before. `turned_off`
+    is what the machine did when the queue was done; the farm then signs its worker off.
     """
     is_wanted = worker.requested is None or worker.requested.status is WorkerStatus.AWAKE
     is_gone = worker.status in _VANISHED or (
@@ -236,7 +245,10 @@ def may_be_woken(
 def workers_to_wake(
     waiting: Sequence[ReadyWork], asleep: AbstractSet[WorkerId]
 ) -> frozenset[WorkerId]:
-    """Return up to one worker for each waiting task. `waiting`: the most urgent job first."""
+    """Return the sleeping workers to wake: at most one for each waiting task.
+
+    `waiting` begins with the most urgent job.
+    """
     needed: set[WorkerId] = set()
     for work in waiting:
         needed.update(sorted((work.workers & asleep) - needed)[: work.tasks])

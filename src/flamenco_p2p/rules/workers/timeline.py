@@ -16,13 +16,13 @@ from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.job_reports import WorkPeriod, WorkTotal
 
 TIMELINE_SLOTS: Final = 800
-"""Slots of the whole timeline; gaps shorter than a slot are not shown."""
+"""The timeline is divided into this many slots; gaps shorter than a slot are not shown."""
 
 MIN_VISIBLE_SLOTS: Final = 8
-"""Periods of this length are wide enough to be shown, and clicked, separately."""
+"""A period of this many slots is wide enough to be shown, and clicked, separately."""
 
 MIN_COMPARABLE_TASKS: Final = 3
-"""Tasks of a job that a worker must finish to be compared: a single one may be unusual."""
+"""A worker must finish this many tasks of a job to be compared: a single task may be unusual."""
 
 
 class AttemptGroup(NamedTuple):
@@ -33,11 +33,11 @@ class AttemptGroup(NamedTuple):
     start_ms: int
     end_ms: int
     failed: bool
-    task: int  # its number; 0: several tasks
+    task: int  # The task's number, or 0 if the group has several tasks.
     attempts: int
-    worked_ms: int  # their total time in the timeline
-    done: int  # how many completed their task
-    usual_ms: float | None  # the average duration of those
+    worked_ms: int  # The total time of the attempts within the timeline.
+    done: int  # How many of the attempts have completed their task.
+    usual_ms: float | None  # The average duration of the completed attempts.
 
 
 def build_timeline(
@@ -45,7 +45,8 @@ def build_timeline(
 ) -> tuple[list[WorkPeriod], list[WorkTotal]]:
     periods: list[WorkPeriod] = []
     totals: dict[tuple[WorkerId, JobId], WorkTotal] = {}
-    covered: dict[tuple[WorkerId, JobId], tuple[int, int]] = {}  # how long, and until when
+    # The values say for how many ms the worker has worked on the job, and until when.
+    covered: dict[tuple[WorkerId, JobId], tuple[int, int]] = {}
     for one in sorted(attempts, key=lambda one: (one.worker, one.start_ms)):
         key = one.worker, one.job
         covered_ms, until_ms = covered.get(key, (0, 0))
@@ -92,7 +93,7 @@ def _at_once(attempts: Sequence[AttemptGroup]) -> dict[tuple[WorkerId, JobId], f
 def relative_speeds(attempts: Sequence[AttemptGroup]) -> dict[WorkerId, float]:
     """Return how fast each worker was compared with the median of all workers, in the same jobs.
 
-    Workers without a few finished tasks of a job that others worked on, too, are left out.
+    A worker is left out unless it has finished a few tasks of a job that other workers had, too.
     Ratios are averaged by their logarithms, with one weight for each job: otherwise each of two
     workers could be faster than the other.
     """
@@ -103,7 +104,8 @@ def relative_speeds(attempts: Sequence[AttemptGroup]) -> dict[WorkerId, float]:
         if one.usual_ms is not None:
             usual_ms = one.usual_ms / at_once[one.worker, one.job]
             durations[one.job][one.worker].append((max(1.0, usual_ms), one.done))
-    speeds: defaultdict[WorkerId, list[tuple[float, int]]] = defaultdict(list)  # with weights
+    # Each pair is the logarithm of a speed ratio, and its weight.
+    speeds: defaultdict[WorkerId, list[tuple[float, int]]] = defaultdict(list)
     for workers in durations.values():
         done = {worker: sum(count for _, count in parts) for worker, parts in workers.items()}
         usual = {
