@@ -94,8 +94,8 @@ class Upkeep:
         needs_all = status.role in (e.MemberRole.LEADER, e.MemberRole.NON_MEMBER)
         if len(known) - ignored < FULL_MESH_BELOW_NODES or status.leader is None or needs_all:
             wanted = None
-        # Any member may have to fetch the results of a temporary node.
         elif membership.config.temporary:
+            # Any member may have to fetch the results of a temporary node.
             alike = sorted(filter(membership.is_temporary, self._transport.connected()))
             wanted = frozenset((*membership.nodes, status.leader, *alike[:TEMPORARY_NEIGHBOURS]))
         else:

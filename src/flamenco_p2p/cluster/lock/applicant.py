@@ -154,8 +154,8 @@ class Applicant:
             )
         elif answer.status == HTTPStatus.FORBIDDEN:
             self._set_note(f"The farm at {at.host} is locked. To join it, {_WITH_CODE}.")
-        # The farm is open, but does not trust this network.
         elif answer.status == HTTPStatus.UNAUTHORIZED:
+            # The farm is open, but does not trust this network.
             self._set_note(f"A farm was found at {at.host}. {rules.closed_network()}")
         elif answer.status == HTTPStatus.CONFLICT:  # The farm is open again, or has another lock.
             self._locked_nodes.pop(at, None)

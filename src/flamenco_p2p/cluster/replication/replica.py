@@ -364,8 +364,8 @@ class Replica:
                 self._clock.observe(latest_hlc(rows))
                 merge = MergeRows(payload=rows)
                 decisions.append(Envelope(self.stamp(), merge, ahead_ms=self._clock.ahead_ms()))
-        # Invalid values from another node must not end this node.
         except (FarmError, TypeError, ValueError) as error:
+            # Invalid values from another node must not end this node.
             log.warning("cannot merge the rows of another generation: %s", error)
             return
         payload = encode_batch(self.node, decisions)
