@@ -31,7 +31,7 @@ class OwnTrust:
         self._folder = folder
         self.network_ids: frozenset[str] | None = None
         self.former_use = FormerUse()
-        self._saved: dict[str, object] = {}  # The keys are file names.
+        self._saved_by_file: dict[str, object] = {}
         self._saving = asyncio.Lock()
 
     async def load(self, answered_at: Iterable[str]) -> None:
@@ -44,7 +44,7 @@ class OwnTrust:
         self.network_ids = await asyncio.to_thread(read_json, path, frozenset[str], warns=True)
         path = self._folder / FORMER_USE_FILE
         stored = await asyncio.to_thread(read_json, path, FormerUse, warns=True)
-        self._saved = {FIRST_NETWORKS_FILE: self.network_ids, FORMER_USE_FILE: stored}
+        self._saved_by_file = {FIRST_NETWORKS_FILE: self.network_ids, FORMER_USE_FILE: stored}
         at_update = FormerUse(frozenset(answered_at), trusted_all=self.network_ids is None)
         self.former_use = at_update if stored is None else stored
 
@@ -65,7 +65,7 @@ class OwnTrust:
         After a crash between the two writes, the trust from before an update is taken over again.
         """
         async with self._saving:
-            is_first = self._saved.get(FORMER_USE_FILE) is None
+            is_first = self._saved_by_file.get(FORMER_USE_FILE) is None
             # `load` derives a missing `former_use` from the absence of the other file, so this file
             # must be written first.
             if is_first:
@@ -74,8 +74,8 @@ class OwnTrust:
             await self._write(FORMER_USE_FILE, self.former_use)
 
     async def _write(self, name: str, value: object) -> None:
-        if value != self._saved.get(name):
-            self._saved[name], path = value, self._folder / name
+        if value != self._saved_by_file.get(name):
+            self._saved_by_file[name], path = value, self._folder / name
             content = msgspec.json.encode(value, order="deterministic")
             with ProblemLog(log, f"Cannot write {path}").catching():
                 await asyncio.to_thread(write_atomically, path, content, private=True)

@@ -79,8 +79,8 @@ class Proposals:
         self._queue: deque[_PendingProposal] = deque()
         self._ticket = 0
         self._sent: dict[int, list[_PendingProposal]] = {}
-        # The keys are log indexes.
-        self._appended: dict[int, tuple[e.Proposed, list[_PendingProposal]]] = {}
+
+        self._appended_by_index: dict[int, tuple[e.Proposed, list[_PendingProposal]]] = {}
         self._delayed: list[tuple[_PendingProposal, DecisionResult]] | None = None
         self._sending_scheduled = self._refused = False
 
@@ -176,7 +176,7 @@ class Proposals:
         group = self._sent.pop(proposed.ticket)
         self._refused = not proposed.index
         if proposed.index:
-            self._appended[proposed.index] = proposed, group
+            self._appended_by_index[proposed.index] = proposed, group
         else:
             self._queue.extendleft(reversed(group))
         return not self._refused
@@ -185,7 +185,7 @@ class Proposals:
         self, entries: Sequence[Entry], outcomes: dict[int, list[DecisionResult]]
     ) -> None:
         for entry in entries:
-            if (appended := self._appended.pop(entry.index, None)) is None:
+            if (appended := self._appended_by_index.pop(entry.index, None)) is None:
                 continue
             proposed, group = appended
             if (proposed.generation_id, proposed.term) != (entry.generation_id, entry.term):
@@ -213,10 +213,10 @@ class Proposals:
     def fail_all(self, error: Callable[[], FarmError] = NotManager) -> None:
         """Fail all pending proposals, because their outcome is unknown here."""
         groups = [[*self._queue], *self._sent.values()]
-        groups += [group for _, group in self._appended.values()]
+        groups += [group for _, group in self._appended_by_index.values()]
         groups.append([pending for pending, _ in self._delayed or ()])
         self._queue.clear()
-        self._appended.clear()
+        self._appended_by_index.clear()
         if self._delayed is not None:
             self._delayed = []
         for group in groups:

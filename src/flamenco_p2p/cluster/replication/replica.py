@@ -79,7 +79,7 @@ class Replica:
         self._proposals = pending.Proposals(self.node, self._clock, self.step, self._can_propose)
         self._fetch_task: asyncio.Task[None] | None = None
         self._tickets = count(1)
-        self._pending_reads: dict[int, asyncio.Future[int]] = {}  # The keys are tickets.
+        self._reads_by_ticket: dict[int, asyncio.Future[int]] = {}
         self.missed_waits = 0  # Counts how often `wait_applied` has failed.
         self.tables = pending.AppliedTables(self.bus, self._spawn)
         self.ticker = Ticker(self._tick)
@@ -177,7 +177,7 @@ class Replica:
         if self.too_old is not None:
             return None
         ticket = next(self._tickets)
-        answer = self._pending_reads[ticket] = self._loop.create_future()
+        answer = self._reads_by_ticket[ticket] = self._loop.create_future()
         try:
             self.step(e.ReadIndex(ticket))
             async with asyncio.timeout(timeout_s):
@@ -185,7 +185,7 @@ class Replica:
         except TimeoutError:
             return None
         finally:
-            del self._pending_reads[ticket]
+            del self._reads_by_ticket[ticket]
 
     async def wait_applied(self, index: int, timeout_s: float) -> bool:
         if self._is_observer:
@@ -316,7 +316,7 @@ class Replica:
             case e.Proposed():
                 self._proposals.on_proposed(effect)
             case e.ReadIndexResult(ticket=ticket, index=index):
-                if (answer := self._pending_reads.get(ticket)) is not None and not answer.done():
+                if (answer := self._reads_by_ticket.get(ticket)) is not None and not answer.done():
                     answer.set_result(index)
             case e.FetchSnapshot():
                 if self._fetch_task is not None:

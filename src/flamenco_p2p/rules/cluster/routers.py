@@ -17,13 +17,13 @@ from typing import Any, Final, NamedTuple
 _MASKS: Final = (0, 0xFFFFFFFF)
 
 _LINUX_UP_AND_GATEWAY: Final = 0x3  # These are the flags RTF_UP and RTF_GATEWAY of a route.
-_LINUX_COMPLETE: Final = 0x2  # This flag marks an ARP entry that has a hardware address.
+_LINUX_NEIGHBOUR_IS_COMPLETE: Final = 0x2
 
 _WINDOWS_ROUTE: Final = struct.Struct("<4xI4x4sII32x")  # This is Windows' MIB_IPFORWARDROW.
 _WINDOWS_NEIGHBOUR: Final = struct.Struct("<II8s4sI")  # This is Windows' MIB_IPNETROW.
 _WINDOWS_ADDRESS: Final = struct.Struct("<4sI16x")  # This is Windows' MIB_IPADDRROW.
-_WINDOWS_INDIRECT: Final = 4  # A route of this type leads through a router.
-_WINDOWS_INVALID: Final = 2  # An ARP entry of this type is no longer valid.
+_WINDOWS_ROUTE_VIA_ROUTER: Final = 4
+_WINDOWS_INVALID_NEIGHBOUR: Final = 2
 
 _MACOS_ROUTE: Final = re.compile(
     r"(?m)^(default|\d+(?:\.\d+){3}(?:/32)?) +([\d.]+) +\w*G\w* +(?:\d+ +)*(\w+)"
@@ -70,7 +70,7 @@ def linux_neighbours(table: str) -> HardwareAddresses:
     found = {}
     for line in table.splitlines()[1:]:
         ip, _, flags, hardware, *_, interface = line.split()
-        if int(flags, 16) & _LINUX_COMPLETE and hardware != "00:00:00:00:00:00":
+        if int(flags, 16) & _LINUX_NEIGHBOUR_IS_COMPLETE and hardware != "00:00:00:00:00:00":
             found[Router(interface, ip)] = hardware.lower()
     return found
 
@@ -92,7 +92,7 @@ def windows_routers(table: bytes, interfaces: dict[int, str]) -> list[Router]:
         for mask, gateway, index, kind in windows_rows(table, _WINDOWS_ROUTE)
         if mask == wanted and any(gateway)
         # A direct route to a host has this machine's own address as its gateway.
-        if not mask or kind == _WINDOWS_INDIRECT
+        if not mask or kind == _WINDOWS_ROUTE_VIA_ROUTER
     ]
 
 
@@ -101,7 +101,7 @@ def windows_neighbours(table: bytes, interfaces: dict[int, str]) -> HardwareAddr
     return {
         Router(interfaces.get(index, ""), str(IPv4Address(ip))): hardware[:length].hex(":")
         for index, length, hardware, ip, kind in windows_rows(table, _WINDOWS_NEIGHBOUR)
-        if kind != _WINDOWS_INVALID and any(hardware[:length])
+        if kind != _WINDOWS_INVALID_NEIGHBOUR and any(hardware[:length])
     }
 
 
