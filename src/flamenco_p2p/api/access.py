@@ -1,9 +1,9 @@
-"""Decide who may use the API: which machines and web pages, who only reads, and who is local.
+"""Decide which machines and web pages may use the API, who may only read, and who is local.
 
-Allowed are this machine, its networks and trusted VPNs, the networks of the farm's members, and
-those in the setting `callers`. The request must address this machine by one of its names, and must
-not come from a page of another site. The nodes of a locked farm, and those with a code for it, may
-be anywhere.
+A caller must be on this machine, on one of its networks or trusted VPNs, on the network of another
+member, or on a network in the setting `callers`. The request must address this machine by one of
+its names, and must not come from a page of another site. The nodes of a locked farm, and machines
+with a code to join it, may be on any network.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ _PRIVATE_DOMAINS: Final = (
     *(".local", ".localhost", ".localdomain", ".home.arpa", ".internal", ".intranet"),
     *(".private", ".corp", ".home", ".lan"),
 )
-# A page can change some of them, but it cannot make its browser leave out all.
+# These headers reveal a browser. A page can change some, but cannot make its browser omit them all.
 _HEADERS_OF_BROWSERS: Final = ("Origin", "Referer", "Sec-Fetch-Site", "Accept-Language")
 
 SAFE_METHODS: Final = frozenset({hdrs.METH_GET, hdrs.METH_HEAD, hdrs.METH_OPTIONS})
@@ -74,7 +74,7 @@ WRITE_OPERATIONS: Final = frozenset(
 _PROXY_HEADERS: Final = (
     "Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP",
 )  # fmt: skip
-_READINGS: Final = 3  # a line may be missed while the list changes
+_READINGS: Final = 3  # The system's list of sockets is reread, as a change may hide a line.
 _IS_OWN_USER: Final[WeakKeyDictionary[asyncio.BaseTransport, bool]] = WeakKeyDictionary()
 
 Endpoint = tuple[str, int]
@@ -82,7 +82,7 @@ Endpoint = tuple[str, int]
 
 @dataclass(eq=False)
 class NetworkAccess:
-    """Decides whether an IP address may use the farm, with the key that it has proved."""
+    """Decides whether a caller may use the farm, by its IP address and the key it has proved."""
 
     _networks: Networks
     _cluster: ClusterStatus
@@ -91,7 +91,8 @@ class NetworkAccess:
     def __call__(self, address: str, key: bytes = b"") -> bool:
         return (
             self._networks.has(address)
-            or self._settings.allows_caller(address)  # first: there may be hundreds of members
+            # The setting comes before the members, as there may be hundreds of these to check.
+            or self._settings.allows_caller(address)
             or self._cluster.is_admitted_in_vpn(address, key)
             or self._cluster.is_member_address(address)
             or any(
@@ -102,7 +103,11 @@ class NetworkAccess:
         )
 
     def remedy_for(self, address: str, headers: Mapping[str, str]) -> str:
-        """Return what a refused caller can do. For a member, the page offers to allow it."""
+        """Return advice for a caller whose network is refused.
+
+        If the caller is a member of the farm, the refusal is recorded, so that this node's page
+        offers to allow the network.
+        """
         if self._cluster.networks.is_in_vpn(address):
             return "If that VPN is yours, press “Trust This Network” in that machine's Settings."
         node = parse_id(headers.get(NODE_HEADER, ""))
@@ -118,7 +123,11 @@ class NetworkAccess:
 
 
 def is_on_same_network(address: str, host: str) -> bool:
-    """Assumes the usual size of private networks. Neighbours of a public address are strangers."""
+    """Return whether `address` is on the same private network as `host`.
+
+    The network is assumed to have the usual size. If `host` is a public address, the answer is
+    False, because its neighbours are strangers.
+    """
     try:
         # The shared range of mesh VPNs does not count as private here.
         return parse_ip(host).is_private and private_network_of(host) == private_network_of(address)
@@ -170,13 +179,14 @@ def is_local_host_name(host: str, names: frozenset[str]) -> bool:
 
 
 class HostNames:
-    """The names of this machine.
-
-    `names`: those that it knows, in lower case. `is_own`: whether an IP address belongs to it.
+    """Decides whether the `Host` header of a request really names this machine.
 
     This prevents DNS rebinding: a page whose domain points at this machine sends that domain, and
     its browser lets it read the responses. Only browsers can be misled in this way, and only with a
     domain that anybody can register.
+
+    `names` are the known names of this machine, in lower case. `is_own` returns whether an IP
+    address belongs to this machine.
     """
 
     def __init__(self, names: frozenset[str], is_own: Callable[[str], bool]) -> None:
@@ -185,7 +195,10 @@ class HostNames:
         self._resolved_s: dict[str, float] = {}
 
     async def accepts(self, host: str, headers: Mapping[str, str]) -> bool:
-        """Return whether a request means this machine. Programs may use any alias of it."""
+        """Return whether `host` is a name of this machine.
+
+        A program that is not a browser may also use any name that resolves to this machine.
+        """
         if is_local_host_name(host, self._names):
             return True
         if any(name in headers for name in _HEADERS_OF_BROWSERS):
@@ -203,7 +216,7 @@ class HostNames:
                     name, None, type=socket.SOCK_STREAM
                 )
         except (OSError, ValueError):
-            # Flamenco's worker ends when it is refused, so it must outlast a silent name server.
+            # If the name server fails, keep the last answer. Flamenco's worker quits when refused.
             is_alias = resolved_s is not None
         else:
             addresses = [str(where[0]).partition("%")[0] for *_, where in found]
@@ -220,15 +233,16 @@ def _name_in(host: str) -> str:
 
 
 class CrossOriginPolicy:
-    """Tells the farm's own page from pages of other sites.
+    """Tells the requests of the farm's own page from those of other sites' pages.
 
-    `names`: the names of this machine, in lower case. Browsers send `Origin` with each WebSocket,
-    each write and each event stream of another site. They send `Sec-Fetch-Site` with every request,
-    but only over HTTPS or on the same machine. Requests for pictures and scripts over plain HTTP
-    have neither header, so the response forbids the browser to use it on another site.
+    Browsers send `Origin` with each WebSocket, each write and each event stream of another site.
+    They send `Sec-Fetch-Site` with every request, but only over HTTPS or on the same machine.
+    Requests for pictures and scripts over plain HTTP have neither header, so the response forbids
+    the browser to use it on another site.
 
-    It applies to every route, WebSockets and event streams included. As in Flamenco, only pages of
-    its web developers may use the API from another origin: those from port 8081 of this machine.
+    The policy applies to every route, WebSockets and event streams included. As in Flamenco, the
+    only other origin that may use the API is a web developer's server on port 8081 of this machine.
+    `names` are the names of this machine, in lower case.
     """
 
     def __init__(self, networks: Networks, names: frozenset[str]) -> None:
@@ -296,7 +310,10 @@ def _host_of(origin: str) -> str:
 
 
 class ReadOnlyVisitors:
-    """Refuses changes by read-only visitors. A locked farm has none; there, links have roles."""
+    """Refuses changes from computers outside the farm, if a setting makes them read-only.
+
+    A locked farm has no such visitors. There, the role of each access link decides.
+    """
 
     def __init__(self, farm: Farm, networks: Networks) -> None:
         self._farm = farm
@@ -316,7 +333,7 @@ class ReadOnlyVisitors:
     @web.middleware
     async def middleware(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         if has_valid_token(request):
-            context_of(request).client_address = "127.0.0.1"  # the token makes it a local client
+            context_of(request).client_address = "127.0.0.1"  # The token makes the client local.
         is_change = request.match_info.route.name in WRITE_OPERATIONS
         if is_change and not caller_of(request).checked and self.is_read_only(request):
             raise NotAllowed(
@@ -332,12 +349,15 @@ READ_ONLY_VISITORS: Final = web.AppKey("read_only_visitors", ReadOnlyVisitors)
 
 
 def only_looks(request: web.Request) -> bool:
-    """Return whether the caller has the role `look`, as a visitor or by a link."""
+    """Return whether the caller may only look, as a read-only visitor or by its access link."""
     return request.app[READ_ONLY_VISITORS].is_read_only(request)
 
 
 def failure_for(request: web.Request, failure: str) -> str:
-    """Return why a hook, provider or notification has failed, as the caller may read it."""
+    """Return the message of a failed hook, provider or notification, as this caller may read it.
+
+    A caller who may only look gets it without what the failing program or server has said.
+    """
     return without_quotes(failure) if only_looks(request) else failure
 
 
@@ -346,7 +366,10 @@ def is_local_user(request: web.Request) -> bool:
 
 
 def host_with_zone(transport: asyncio.BaseTransport | None) -> str:
-    """Return the caller's IP address; only its zone tells the network of a link-local one."""
+    """Return the caller's IP address, with its IPv6 zone if it has one.
+
+    Only the zone tells on which network a link-local address is.
+    """
     match transport and transport.get_extra_info("peername"):
         case (host, _, _, zone) if zone:
             return f"{host.partition('%')[0]}%{zone}"
@@ -358,10 +381,11 @@ def host_with_zone(transport: asyncio.BaseTransport | None) -> str:
 
 def is_from_this_machine(request: web.Request) -> bool:
     """Return whether a request comes from this machine, at whichever of its addresses."""
-    if request.remote is None or request.transport is None or request.secure:  # TLS: a node
+    # Only other nodes connect with TLS.
+    if request.remote is None or request.transport is None or request.secure:
         return False
     if (caller := caller_of(request)).checked and caller.role is not Role.MACHINE:
-        return False  # a link or a proxy
+        return False  # The caller has come by an access link or through a proxy.
     own_end = request.transport.get_extra_info("sockname")
     return parse_ip(request.remote).is_loopback or own_end[0] == request.remote
 
@@ -369,7 +393,7 @@ def is_from_this_machine(request: web.Request) -> bool:
 def has_valid_token(request: web.Request) -> bool:
     """Return whether a request has the token in this node's data folder, from any machine."""
     token = request.app[FARM].token
-    # aiohttp keeps headers that are not UTF-8 in this way.
+    # aiohttp keeps header bytes that are not UTF-8 as surrogates.
     authorization = request.headers.get(hdrs.AUTHORIZATION, "").encode(errors="surrogateescape")
     return bool(token and secrets.compare_digest(authorization, f"Bearer {token}".encode()))
 
@@ -384,7 +408,10 @@ def require_local_user(request: web.Request) -> None:
 
 
 def is_proxied(request: web.Request) -> bool:
-    """Return whether a request shows signs of a proxy; nginx speaks HTTP/1.0 by default."""
+    """Return whether a request shows signs of a proxy.
+
+    HTTP/1.0 is such a sign, because nginx uses it by default.
+    """
     return request.version < HttpVersion11 or any(one in request.headers for one in _PROXY_HEADERS)
 
 
@@ -400,8 +427,9 @@ async def require_own_user(request: web.Request, deed: str) -> None:
 async def is_own_user(request: web.Request) -> bool:
     """Return whether a request from this machine is from the node's user, as far as is known.
 
-    A reverse proxy there makes every stranger look local. Most of them say so in a header. On Linux
-    the system names the user at the other end of a connection, which also reveals the silent ones.
+    A reverse proxy on this machine makes every stranger look local. Most proxies add a header that
+    reveals them. On Linux, the system names the user at the other end of a connection, which also
+    reveals the proxies without such a header. On other systems, the answer is True.
     """
     if (transport := request.transport) is None:
         return False
@@ -423,9 +451,10 @@ def _is_own_socket(client: Endpoint, server: Endpoint) -> bool:
             for line in islice(lines, 1, None):
                 lists_sockets = True
                 _, own, other, _, _, _, _, user, _, inode, *_ = line.split()
-                if (own, other) == wanted and inode != "0":  # closed ones seem to be root's
+                # A closed socket has the inode 0, and is listed as if it were root's.
+                if (own, other) == wanted and inode != "0":
                     return int(user) == user_id()
-    return not lists_sockets  # some sandboxes do not even list this node's port
+    return not lists_sockets  # Some sandboxes list no sockets at all, so the user is assumed.
 
 
 def _as_listed(end: Endpoint, table: str) -> str:

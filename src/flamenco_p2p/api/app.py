@@ -54,7 +54,7 @@ ARGUMENTS: Final[dict[str, Callable[[web.Request], object]]] = {
     "set_id": context.set_in_path,
     "task_id": context.task_in_path,
 }
-"""What a handler gets by the name of its parameter, beside `body` and `worker`."""
+"""Supplies a handler's arguments by their names. `body` and `worker` are supplied separately."""
 
 _ROUTE_OF_HANDLER: Final = {route.handler: route for route in ROUTES}
 EMPTY_RESPONSES = {
@@ -63,7 +63,10 @@ EMPTY_RESPONSES = {
 
 
 def route_of(path: str) -> str:
-    """Return a path for aiohttp, whose variables would not match a name with braces."""
+    """Return a route's path in aiohttp's syntax, with variables that also match names with braces.
+
+    By default, aiohttp's variables match no braces.
+    """
     return path.replace("}", ":[^/]+}")
 
 
@@ -80,7 +83,8 @@ def make_app(farm: Farm) -> web.Application:
         middlewares=[
             middleware.pretty_json_middleware,
             middleware.error_middleware,
-            middleware.addressee_middleware,  # ids are no secret: nodes announce them
+            # This check may precede the lock, because nodes announce their ids to everybody.
+            middleware.addressee_middleware,
             gate.middleware,
             access_middleware,
             middleware.options_middleware,
@@ -125,10 +129,11 @@ def add_route(app: web.Application, route: Route[Any, Any]) -> None:
 
 
 def handler(path: str) -> Handler:
-    """Return a handler that imports the function at this path with its first request.
+    """Return a handler that imports the function at `path` when its first request comes.
 
-    Most nodes answer few kinds of requests, and importing all handlers takes a part of their start.
-    Events and `stop` are imported at once: they must work after the program's files were replaced.
+    Most nodes answer few kinds of requests, and importing all handlers would slow down their start.
+    The handlers for events and for `stop` are imported with this module, because they must still
+    work after an update has replaced the program's files.
     """
     loaded: Handler | None = None
 
@@ -196,6 +201,6 @@ async def disable_proxy_buffering(request: web.Request, response: web.StreamResp
     """Tell proxies not to buffer event streams and long polls."""
     is_stream = response.content_type == EVENT_STREAM_TYPE
     if is_stream or "wait" in request.headers.get("Prefer", "").lower():
-        response.headers["X-Accel-Buffering"] = "no"  # nginx
-    if is_stream:  # compression would buffer, too
+        response.headers["X-Accel-Buffering"] = "no"  # This is the header that nginx obeys.
+    if is_stream:  # A proxy that compresses the stream would buffer it, too.
         response.headers[hdrs.CACHE_CONTROL] = "no-store, no-transform"

@@ -1,7 +1,8 @@
 """Stream the farm's events and state to pages, add-ons and scripts.
 
-The stream has server-sent events with Flamenco's topics and payloads. It has no history: after a
-lost connection, a client reads the present state and then follows the events again.
+Both streams consist of server-sent events. `stream_events` has Flamenco's topics and payloads, and
+no history: after a lost connection, a client reads the present state and then follows the events
+again. `stream_state` sends the whole state and then its changes, and can be resumed.
 """
 
 from __future__ import annotations
@@ -29,27 +30,33 @@ from flamenco_p2p.wire.farm_info import Cluster
 from flamenco_p2p.wire.json import encode
 
 ALWAYS_SENT_TOPICS = frozenset({"/lifecycle", "/status"})
-KEEP_ALIVE_S = 15.0  # proxies close a silent connection, most after a minute
+KEEP_ALIVE_S = 15.0  # Proxies close a silent connection, most of them after a minute.
 _KEEP_ALIVE: Final = b": still here\n\n"
-WRITE_TIMEOUT_S = 20.0  # unread events would fill the memory
+WRITE_TIMEOUT_S = 20.0  # A slower client is disconnected, or its events would fill the memory.
 GATHER_S = 0.05
-"""Events of this time are sent together: a frame causes several."""
+"""Events are gathered for this long and then sent together, as one frame causes several."""
 
 MIN_INTERVAL_S: Final = 0.1
 """The shortest time between two events; changes in between are sent together."""
 
-SLOWNESS_FACTOR: Final = 10  # an event with the view of a large set is followed by a longer pause
+# The pause after an event is this many times as long as making it took, as for a large set of jobs.
+SLOWNESS_FACTOR: Final = 10
 MAX_INTERVAL_S: Final = 1.0
-MANAGER_POLL_S: Final = 0.2  # how soon a new manager is noticed
-CLUSTER_POLL_S: Final = 1.0  # how soon other changes without an event are noticed
+MANAGER_POLL_S: Final = 0.2  # The stream notices a new manager within this time.
+CLUSTER_POLL_S: Final = 1.0  # Other changes of the cluster cause no event, and are polled for.
 CLUSTER_REFRESH_S: Final = 5.0
 PULSE_S: Final = 1.0
-_PULSE: Final = b"event: pulse\ndata: {}\n\n"  # browsers do not pass comments on
-NO_POSITION: Final = "none"  # a client that continues from here gets the full state
+# The pulse is a real event, because browsers do not pass a stream's comments on to the page.
+_PULSE: Final = b"event: pulse\ndata: {}\n\n"
+NO_POSITION: Final = "none"  # A client that resumes from this position gets the full state.
 
 
 async def stream_events(request: web.Request, farm: Farm) -> web.StreamResponse:
-    """`topics` selects from /jobs, /jobs/ID, /tasklog/ID, /workers and others; default: all."""
+    """Stream the farm's events in Flamenco's format.
+
+    The query's `topics` selects some of them, such as /jobs, /jobs/ID, /tasklog/ID and /workers.
+    Without it, all events are sent.
+    """
     requested = {topic for topic in request.query.get("topics", "").split(",") if topic}
     topics = ALWAYS_SENT_TOPICS | requested if requested else None
     response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: EVENT_STREAM_TYPE})
@@ -79,7 +86,10 @@ async def _lines(farm: Farm, stream: EventStream, topics: Set[str] | None) -> As
 
 
 async def stream_state(request: web.Request, farm: Farm) -> web.StreamResponse:
-    """Browsers may send `since` as `Last-Event-ID`."""
+    """Stream the farm's state, and then each change of it.
+
+    A client resumes after the event whose id it gives as `since`, or in the header `Last-Event-ID`.
+    """
     job = read_job_id(text) if (text := request.query.get("job", "")) else None
     since = request.query.get("since") or request.headers.get("Last-Event-ID") or ""
     response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: EVENT_STREAM_TYPE})
@@ -94,28 +104,34 @@ async def stream_state(request: web.Request, farm: Farm) -> web.StreamResponse:
 
 @dataclass(eq=False)
 class _StateStream:
-    """The events for one client. Their ids are positions in the farm's log, from which a page
-    continues after a lost connection, on any node.
+    """Makes the state events for one client.
+
+    The id of an event is a position in the farm's log. So a page can resume the stream after a lost
+    connection, on any node.
     """
 
     _farm: Farm
     _request: web.Request
     _stream: EventStream
     _job: JobId | None
-    _page: str  # the version of the page that the client should have, or ""
+    _page: str  # This is the version of the page that the client should have; "" if unknown.
     _position: str = NO_POSITION
-    _last_sent: object = None  # the state of the cluster
+    _last_sent: object = None  # This is the cluster's state as the client last got it.
     _checked_s: float = 0.0
     _sent_s: float = 0.0
-    _took_s: float = 0.0  # to make the last event
-    _looked_ms: int = field(default_factory=lambda: clock.now_ms())  # for workers that left a job
+    _took_s: float = 0.0  # Making the last event took this long.
+    # Some changes cause no event, as when a worker leaves a job. They are known up to this time.
+    _looked_ms: int = field(default_factory=lambda: clock.now_ms())
 
     @property
     def _has_pulse(self) -> bool:
         return self._request.query.get("pulse") == "true"
 
     async def initial_event(self, since: str) -> bytes:
-        """Return the first event; `since`: the id of the last event that the client received."""
+        """Return the first event, which has the changes after `since`, or else the full state.
+
+        `since` is the id of the last event that the client has received.
+        """
         farm = self._farm
         index = farm.cluster.replica.applied_index
         known = parse_log_position(farm.cluster, since)
@@ -128,7 +144,8 @@ class _StateStream:
         return self._format_event(news, self._changed_cluster())
 
     async def events(self, first: bytes) -> AsyncIterator[bytes]:
-        yield first + _PULSE * self._has_pulse  # a busy farm leaves no second without news
+        # The first pulse comes at once, as a busy farm may never be quiet long enough for one.
+        yield first + _PULSE * self._has_pulse
         while (event := await self._next_event()) is not None:
             yield event
 
@@ -165,10 +182,10 @@ class _StateStream:
             changes.add(first)
 
     def _advance_position(self) -> None:
-        """Move to the end of the applied log, if the stream had all events up to there.
+        """Move the stream's position to the end of the applied log, if it has missed no event.
 
         In a merge, the node changes its generation first, and then its tables, without events. A
-        client that continued from a position of that time would never get the other side's changes.
+        client that resumed from a position of that time would never get the other side's changes.
         """
         cluster = self._farm.cluster
         if cluster.replica.has_own_generation and not self._stream.is_ending:

@@ -55,7 +55,7 @@ NOT_MANAGER: Final = "X-Flamenco-Not-Manager"
 APPLIED_INDEX: Final = "X-Farm-Index"
 """The index up to which the manager had applied the log when it answered a change."""
 
-DISCONNECT_POLL_S = 1.0  # how soon a disconnected client is noticed
+DISCONNECT_POLL_S = 1.0  # A disconnected client is noticed within this time.
 CATCH_UP_TIMEOUT_S = 1.0
 CONNECT_TIMEOUT_S = 5.0
 
@@ -72,7 +72,7 @@ DROPPED_RESPONSE_HEADERS: Final = frozenset(
 )  # fmt: skip
 
 LOG_POSITION_HEADER: Final = "X-Farm-Known"
-"""The id of a client's last state event: the node that answers must have applied as much."""
+"""Carries the id of a client's last state event. The answering node must have caught up to it."""
 
 
 def no_manager_error() -> TemporarilyUnavailable:
@@ -140,7 +140,7 @@ class Forwarding:
             )
         if manager.here or policy is not Routing.FRESH_REPLICA or not self._cluster.is_in_touch():
             return manager.here
-        # A node that lags catches up, as the manager cannot see into its output folders.
+        # A lagging node catches up instead of forwarding, as only it can see its output folders.
         replica = self._cluster.replica
         known = parse_log_position(self._cluster, request.headers.get(LOG_POSITION_HEADER, ""))
         index = max(known or 0, replica.applied_index + replica.lag)
@@ -157,7 +157,10 @@ class Forwarding:
     async def _handle_on_manager(
         self, request: web.Request, handler: Handler, policy: Routing
     ) -> web.StreamResponse:
-        """Raises `TemporarilyUnavailable` if the farm has no manager for too long."""
+        """Let the manager handle a request, and send it again if the manager changes meanwhile.
+
+        Raises `TemporarilyUnavailable` if the farm has no manager for too long.
+        """
         context = context_of(request)
         patience_s = MANAGER_WAIT_S
         if policy is Routing.WORKER_SIGN_ON:
@@ -178,7 +181,7 @@ class Forwarding:
                     raise TemporarilyUnavailable(_error_message(response))
                 return response
             if context.body_started:
-                raise no_manager_error()  # the start of the body was not kept
+                raise no_manager_error()  # A body that was partly read cannot be sent again.
             context.resent, failed, manager = True, manager, None
 
     async def _wait_for_manager(
@@ -189,7 +192,7 @@ class Forwarding:
             manager = await self._cluster.wait_for_manager(min(left_s, DISCONNECT_POLL_S), failed)
             if manager is not None:
                 if manager == failed:
-                    await asyncio.sleep(RETRY_DELAY_S)  # do not flood a failing manager
+                    await asyncio.sleep(RETRY_DELAY_S)  # The pause spares a failing manager.
                 return manager
         raise no_manager_error()
 
@@ -202,7 +205,7 @@ async def add_age_header(request: web.Request, response: web.StreamResponse) -> 
 def _wants_latest(request: web.Request) -> bool:
     """Return whether the answer must contain all changes that were acknowledged so far."""
     if EVENT_STREAM_TYPE in request.headers.get(hdrs.ACCEPT, ""):
-        return False  # browsers always send "no-cache" for a stream; later changes follow anyway
+        return False  # Browsers always send "no-cache" for a stream, which brings changes anyway.
     return "no-cache" in request.headers.get(hdrs.CACHE_CONTROL, "").lower()
 
 
@@ -219,16 +222,16 @@ def _error_message(answer: web.StreamResponse) -> str:
 
 
 class _ForwardedRequest(Struct, eq=False):
-    """A request sent to a manager. `timeout` cancels it; `response`: its streamed response."""
+    """A request that this node has sent on to a manager, and that is still open."""
 
     request: web.Request
     manager: Manager
-    timeout: asyncio.Timeout
-    response: web.StreamResponse | None = None
+    timeout: asyncio.Timeout  # Letting this timeout expire cancels the request.
+    response: web.StreamResponse | None = None  # None until a long response is being streamed.
 
 
 class ManagerClient:
-    """This node's requests to the manager.
+    """Sends the requests of this node's clients on to the manager, and relays the responses.
 
     Bodies are kept as bytes until there is a response. Long responses are streamed, and so are long
     uploads, which can be sent only once.
@@ -279,7 +282,7 @@ class ManagerClient:
         except (aiohttp.ClientError, OSError, TimeoutError):
             response = forwarded.response
             if response is None or response.content_type == EVENT_STREAM_TYPE:
-                return response  # the client reconnects, and continues with the next manager
+                return response  # A stream's client reconnects, and gets the next manager.
             disconnect(request)
             return response
         finally:
@@ -288,7 +291,7 @@ class ManagerClient:
     async def _relay_response(
         self, forwarded: _ForwardedRequest, answer: aiohttp.ClientResponse
     ) -> web.StreamResponse | None:
-        if answer.status == 421:  # it is not the manager, or another node has its address
+        if answer.status == 421:  # The node is not the manager, or another node has its address.
             return None
         length = answer.content_length
         is_short = length is not None and length <= request_context.CHUNK_BYTES
@@ -296,9 +299,9 @@ class ManagerClient:
             body = await relayed_body(answer, self._cluster, forwarded.manager.id)
             short = web.Response(body=body, status=answer.status)
             short.headers.update(response_headers(answer))
-            if body:  # it may have changed
+            if body:  # `relayed_body` may have added advice, which changes the length.
                 short.headers[hdrs.CONTENT_LENGTH] = str(len(body))
-            # The client must find its change on this node, too.
+            # Wait until this node has applied the change, so that the client finds it here, too.
             if (index := answer.headers.get(APPLIED_INDEX, "")).isdecimal():
                 await self._cluster.replica.wait_applied(int(index), CATCH_UP_TIMEOUT_S)
             return short
@@ -317,7 +320,7 @@ class ManagerClient:
             if name in request.headers
         }
         if headers.get(hdrs.AUTHORIZATION, "").startswith("Bearer"):
-            del headers[hdrs.AUTHORIZATION]  # the token is only valid on this node
+            del headers[hdrs.AUTHORIZATION]  # The token is valid only on this node.
         headers[hdrs.ACCEPT_ENCODING] = "identity"
         headers[request_context.FORWARDED] = self._node
         headers[CALLER_HEADER] = format_caller(request_context.caller_of(request))
@@ -346,8 +349,8 @@ class ManagerClient:
     def _new_socket(self, address: AddrInfoType) -> socket.socket:
         """Return a socket that sends nothing more after it is closed.
 
-        Otherwise the system keeps trying. When a broken cable is repaired, the manager would get a
-        change that was made here long ago, and take it for the latest one.
+        An ordinary socket keeps trying to send. When a broken cable is repaired, the manager would
+        then get a change that was made here long ago, and take it for the latest one.
         """
         created = self._connector.new_socket(address)
         no_linger = struct.pack("hh" if sys.platform == "win32" else "ii", 1, 0)
@@ -358,7 +361,10 @@ class ManagerClient:
 async def relayed_body(
     answer: aiohttp.ClientResponse, cluster: ClusterStatus, node: bytes | None
 ) -> bytes:
-    """Return another node's answer; if that node is too old for the request, it says so."""
+    """Return the body of another node's answer, to pass it on to the client.
+
+    If the request has failed because that node is too old, the body gets advice to update it.
+    """
     status, body = answer.status, await answer.read()
     if not may_need_update(status, body):
         return body

@@ -59,7 +59,8 @@ async def fetch_access(request: web.Request, farm: Farm) -> wire.FarmAccess:
         )
         for name, one in room.waiting().items()
     )  # fmt: skip
-    names = {node.name for node in farm.cluster.view().nodes}  # their workers name them at sign-on
+    # A node's own worker names its node only at sign-on. Until then, it is known by its name.
+    names = {node.name for node in farm.cluster.view().nodes}
     workers = (
         wire.ShownWorker(id=format_id(worker.id), name=worker.name, address=worker.address)
         for worker in farm.manager.live_state.workers.values()
@@ -84,7 +85,7 @@ async def _machines(farm: Farm) -> tuple[wire.ShownMachine, ...]:
     machines = [*(farm.lock.access.machines or await farm.manager.access.members()).items()]
     listed = {machine.node for _, machine in machines}
     outdated = {format_id(node) for node in _outdated(farm)}
-    too_old = sorted(outdated - listed)  # to be members at all
+    too_old = sorted(outdated - listed)  # These nodes are too old even to be listed as members.
     machines += [(b"", AdmittedMachine(node=node, name=nodes[node].name)) for node in too_old]
     _, known, _ = await farm.reads.identity()
     forgotten = {format_id(node) for node, _, key in known if is_removed(key)} - nodes.keys()
@@ -173,7 +174,8 @@ async def remove_machine(request: web.Request, farm: Farm) -> None:
             remedy="Press “Remove” on another machine's page, or run `flamenco-p2p leave` on "
             "this one.",
         )
-    if node == farm.node_id:  # nobody would hear the answer of a manager that is removed
+    # Nobody would hear the answer of a removed manager, so another node must take over first.
+    if node == farm.node_id:
         await farm.departure.hand_over()
         if (manager := farm.cluster.manager()) is None or not manager.here:
             raise errors.NotManager
@@ -192,7 +194,7 @@ async def add_link(request: web.Request, farm: Farm, body: wire.LinkWanted) -> w
 
 
 def entry_url(request: web.Request) -> str:
-    """Return the address for other machines of the node that first got a request."""
+    """Return the URL under which other machines reach the node that first got a request."""
     farm, entry = request.app[FARM], api.entry_node_of(request)
     others = (node for node in farm.cluster.view().nodes if node.id != farm.node_id and node.url)
     url = next((node.url for node in others if node.id == entry and not node.relayed), "")
@@ -239,7 +241,10 @@ async def join_with_code(request: web.Request, farm: Farm) -> wire.Invitation:
 async def _read_application(
     request: web.Request,
 ) -> tuple[bytes, AdmittedMachine, wire.Application]:
-    """Return the key that the applicant has proved, its machine, and its request."""
+    """Read a request to join the farm, and check it.
+
+    Return the key that the applicant has proved, the record to admit it with, and the request.
+    """
     farm, key = request.app[FARM], caller_of(request).key
     access = farm.lock.access
     if not access.locks:
@@ -253,7 +258,8 @@ async def _read_application(
     if key in access.removed:
         raise Gone("This machine has left the farm or was removed, so it needs a new key.")
     if not set(application.locks) <= access.locks | access.ended:
-        raise Conflict(  # its other machines would lose it without notice
+        # If this machine joined, the machines of its own farm would lose it without notice.
+        raise Conflict(
             "This machine belongs to another locked farm.",
             remedy="“Unlock” that farm, or run `flamenco-p2p leave` here first.",
         )
@@ -275,7 +281,10 @@ async def _invitation(farm: Farm, key: bytes) -> wire.Invitation:
 
 
 async def wait_until_admitted(request: web.Request, name: str) -> None:
-    """Hold the registration of one of Flamenco's workers, which would end after a refusal."""
+    """Keep the registration of a Flamenco worker waiting until a person admits or declines it.
+
+    The request is not refused meanwhile, because such a worker quits after a refusal.
+    """
     # The id stays the same when a node sends the request again, to a new manager.
     farm, applicant_id = request.app[FARM], api.request_id(request).hex()
     room = farm.manager.waiting_room

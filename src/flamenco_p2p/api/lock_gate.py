@@ -1,8 +1,8 @@
 """In a locked farm, find out who calls, and refuse what their role does not allow.
 
-The node that gets a request does this, and names the caller if it forwards the request. A route
-without a declared role is refused for everybody. On a foreign network, an open farm treats all but
-its members as a locked farm treats strangers.
+The node that first gets a request identifies the caller, and names the caller if it forwards the
+request. A route without a declared role is refused for everybody. On a network that it does not
+trust, an open farm treats all callers but its members as a locked farm treats strangers.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ from flamenco_p2p.wire.lock import (
 )
 
 USE_RESOLUTION_MS: Final = 600_000
-_COOKIE_AGE_S: Final = 400 * 86_400  # the most that browsers allow
+_COOKIE_AGE_S: Final = 400 * 86_400  # Browsers allow no longer life for a cookie.
 _REPORT_PAUSE_S: Final = 1.0
 _WHOLE_KEY: Final = "[0-9a-f]{32}"
 _BAD_LINK: Final = (
@@ -58,7 +58,7 @@ _BAD_LINK: Final = (
 
 
 class Gate:
-    """Checks each request, and ends running ones whose caller is no longer let in."""
+    """Checks the caller of each request, and ends running requests whose caller has lost access."""
 
     def __init__(self, farm: Farm) -> None:
         self._farm = farm
@@ -89,7 +89,10 @@ class Gate:
             del self._running[id(request)]
 
     def _open_link(self, request: web.Request) -> web.Response:
-        """Let a browser remember a link, unless it is cut or would replace one that works."""
+        """Answer a browser that opens an access link, usually by storing its key in a cookie.
+
+        An incomplete key gets an error page. So does an invalid key that would replace a valid one.
+        """
         access, key = self._lock.access, request[LINK_KEY]
         if not self._lock.connector.locked or find_link(access, key):
             return _remember_link(request)
@@ -97,7 +100,7 @@ class Gate:
             problem = "is not complete. It ends with /as/ and 32 letters and digits"
         elif find_link(access, request.cookies.get(_cookie_name(request), "")):
             problem = "is no longer valid. This browser keeps the one that it has"
-        else:  # it may be so new that this node does not know it yet
+        else:  # The link may be so new that this node does not know it yet.
             return _remember_link(request)
         return web.Response(status=401, text=_BAD_LINK.format(problem), content_type="text/html")
 
@@ -107,8 +110,10 @@ class Gate:
         key = connector.own.signer_of(headers.get(PROOF_HEADER, "")) if request.secure else b""
         has_token = has_valid_token(request)
         is_here = is_from_this_machine(request) and not is_proxied(request)
-        if not connector.locked:  # the lock may come while the request runs
-            if is_here and request.match_info.route.name == "lockFarm":  # others get a link
+        # Even an open farm identifies callers, as it may be locked while the request runs.
+        if not connector.locked:
+            # Whoever locks the farm gets an access link, except for this node's own user.
+            if is_here and request.match_info.route.name == "lockFarm":
                 is_here = await is_own_user(request)
             if is_here or has_token:
                 return Caller(role=Role.MACHINE, key=key)
@@ -126,7 +131,7 @@ class Gate:
         return structs.replace(self._link_caller(link_key), key=key)
 
     async def _meet(self, transport: asyncio.BaseTransport | None) -> None:
-        """Look at the networks for each new connection: this machine may just have moved."""
+        """Check this machine's networks for each new connection, as it may just have moved."""
         if transport is not None and transport not in self._hosts:
             self._hosts[transport] = host = host_with_zone(transport)
             await self._lock.connector.policy.look_before_meeting(host)
@@ -154,7 +159,7 @@ class Gate:
 
     def _refusal_by_lock(self, request: web.Request, caller: Caller) -> NotAllowed | None:
         if not caller.via and (FORWARDED in request.headers or NODE_HEADER in request.headers):
-            return refusal(caller, Role.NODE)  # it learns that it has to encrypt
+            return refusal(caller, Role.NODE)  # The refusal tells a node that it has to encrypt.
         if LINK_KEY in request and not caller.link:
             return Locked("This link was revoked, or is not complete.", remedy="Ask for a new one.")
         if _is_for_workers(request):
@@ -162,9 +167,10 @@ class Gate:
         return refusal(caller, role_of(request.match_info.route))
 
     def _may_be_worker(self, request: web.Request, caller: Caller) -> bool:
-        """Return whether to let the manager check a worker's password.
+        """Return whether a worker's request may go on to the manager, which checks its password.
 
-        Those of nodes count only on their machines: they crossed the network while it was open.
+        The password of a node's own worker is accepted only on that node's machine. It may have
+        crossed the network unencrypted while the farm was open.
         """
         if caller.role >= Role.MACHINE:
             return True
@@ -176,7 +182,11 @@ class Gate:
         return worker is None or worker.node is None
 
     def _cut_requests(self) -> None:
-        """End streams, downloads and calls of nodes; a short change gets its answer."""
+        """End the running requests of callers who have lost their access to the locked farm.
+
+        Streams, downloads and the calls of removed nodes are ended. Other changes are short, and
+        still get their answer.
+        """
         if (admitted := self._lock.connector.admitted) is None:
             return
         for request in self._running.values():
@@ -185,14 +195,14 @@ class Gate:
                 stays = not caller.via or caller.via in admitted
             elif caller.checked:
                 stays = is_still_valid(caller, self._lock.access, admitted)
-            else:  # `Transport` replaces its plaintext connections itself, without a gap
+            else:  # `Transport` replaces the nodes' plaintext connections itself, without a gap.
                 is_exempt = route.name == "peer" or _is_for_workers(request)
                 stays = is_exempt or caller.role >= role_of(route)
             if not stays:
                 disconnect(request)
 
     def _cut_strangers(self) -> None:
-        """End the requests that began while their network was trusted."""
+        """End the running requests from a network that is no longer trusted."""
         for request in self._running.values():
             caller = request[CALLER]
             is_by_network = not caller.checked and caller.role is Role.OPEN
@@ -207,7 +217,7 @@ class Gate:
         while True:
             await self._has_news.wait()
             self._has_news.clear()
-            with suppress(FarmError):  # the next use is reported again
+            with suppress(FarmError):  # After a failure, a link's next use is reported again.
                 async with Connection(self._farm.url()) as node:
                     for link in tuple(self._used_links):
                         await node.call("POST", routes.RECORD_LINK_USE.url(link))
@@ -225,9 +235,10 @@ def _opens_page(request: web.Request) -> bool:
 
 
 def _remember_link(request: web.Request) -> web.Response:
-    """Move the key from a browser's address into a cookie; pictures and streams need that.
+    """Return a redirect that moves an access link's key from the browser's address into a cookie.
 
-    The page reads it, too, to continue on another node.
+    Requests for pictures and streams can send the key only as a cookie. The page reads the cookie,
+    too, in order to continue on another node.
     """
     path = "/" + request.raw_path.lstrip("/\\")
     response = web.Response(status=303, headers={hdrs.LOCATION: path})
@@ -239,6 +250,9 @@ def _remember_link(request: web.Request) -> web.Response:
 
 
 def _cookie_name(request: web.Request) -> str:
-    """Return a name with the port, since browsers send cookies to all ports of a machine."""
+    """Return the name of the cookie for an access link.
+
+    The name contains the port, since browsers send a machine's cookies to all of its ports.
+    """
     port = request.host.rpartition(":")[2]
     return f"farm-link-{port if port.isascii() and port.isdecimal() else ''}"

@@ -17,7 +17,7 @@ from flamenco_p2p.farm.workers import UseSetting
 from flamenco_p2p.rules.units import parse_duration
 from flamenco_p2p.wire import machines as wire
 
-MAX_NAME_LENGTH: Final = 63  # as a host name
+MAX_NAME_LENGTH: Final = 63  # This is also the limit for a host name.
 
 
 async def fetch_machine_settings(farm: Farm) -> wire.MachineSettings:
@@ -77,7 +77,7 @@ def render_use(farm: Farm) -> wire.UseSettings:
 
 
 async def _change(farm: Farm, change: Struct) -> None:
-    """Save and apply the fields that are set; each has the name of a setting."""
+    """Save and apply a change of this machine's settings. Each set field names one setting."""
     given: dict[str, Any] = structs.asdict(change)
     values = checked_settings({key: value for key, value in given.items() if value is not UNSET})
     await asyncio.to_thread(save_settings, farm.files.root.parent, os.environ, values)

@@ -1,6 +1,6 @@
 """Handlers for the farm's machines: hardware, load, test frames and the doctor.
 
-A node also gets these from the other nodes, so that a page needs to ask only one of them.
+A node also collects the facts about the other machines, so that a page needs to ask only one node.
 """
 
 from __future__ import annotations
@@ -124,7 +124,7 @@ async def _remote_machine(app: web.Application, url: str, *, past: bool) -> wire
         ) as response:
             return msgspec.json.decode(await response.read(), type=wire.Machine)
     except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError):
-        return None  # it is off, or its version lacks this operation
+        return None  # The node is off, or too old to have this route.
 
 
 async def fetch_autostart(request: web.Request) -> Autostart:

@@ -42,7 +42,11 @@ async def get_cluster(request: web.Request) -> wire.Cluster:
 
 
 def _unplugging(request: web.Request) -> Unplugging:
-    """Add-ons before 0.4.0 look for no update, so they are told in this line while it is free."""
+    """Return the notice that tells whether this machine can be unplugged from the farm.
+
+    Add-ons before 0.4.0 never look for an update. While the notice is empty, they get advice to
+    update in its place.
+    """
     is_here = is_from_this_machine(request)
     own = request.app[FARM].missing_nodes.unplugging if is_here else Unplugging()
     if own.text or not _ADDON_WITHOUT_UPDATES.match(request.headers.get(hdrs.USER_AGENT, "")):
@@ -109,7 +113,7 @@ def render_cluster(request: web.Request) -> wire.Cluster:
 
 
 def _render_node(node: NodeView, *, own: bool, requested_host: str) -> wire.ClusterNode:
-    """Return a node; the URL of this node has the address the client used."""
+    """Return the API's record for a node. This node's own URL has the host that the client used."""
     url = f"http://{requested_host}/" if own else node.public_url
     return wire.ClusterNode(
         id=format_id(node.id), name=node.name, url=url,
@@ -127,7 +131,10 @@ def _render_unknown_farm(stranger: ForeignFarmView) -> wire.StrangeFarm:
 
 
 async def accept_farm(farm: Farm, body: wire.FarmAcceptance, key: RequestId) -> None:
-    """The request may have the farm's name, because the manager may not know that farm."""
+    """Agree to merge with another farm.
+
+    The request may carry that farm's name, because the manager may never have met the farm.
+    """
     other_farm = FarmId(read_id(body.farm, "farm", "`flamenco-p2p status`"))
     met = {stranger.farm: stranger for stranger in farm.cluster.view().strangers}.get(other_farm)
     name = body.name or ("" if met is None else met.name)
@@ -171,7 +178,10 @@ async def leave_farm(request: web.Request, farm: Farm) -> None:
 
 
 async def _say_goodbye(node: NodeId, others: Sequence[str]) -> None:
-    """Ask another node to forget this one; if none of three answers, people can do so."""
+    """Ask another node to remove this node from the farm's list of machines.
+
+    At most three nodes are tried. If none answers, a person can remove the node later.
+    """
     for url in others[:3]:
         with suppress(FarmError, TimeoutError):
             async with asyncio.timeout(_GOODBYE_S), PeerSession(node) as session:
@@ -192,7 +202,10 @@ async def forget_machine(request: web.Request, farm: Farm) -> None:
 
 
 async def check_reachability(request: web.Request) -> wire.Reach:
-    """Connect only to the caller's address, so that nobody can make this node probe others."""
+    """Test whether this node can connect back to a port of the caller.
+
+    Only the caller's own address is tried, so that nobody can make this node probe other hosts.
+    """
     caller = request.remote or ""
     if request.query.get("host", caller) != caller:
         raise NotAllowed(

@@ -28,11 +28,16 @@ _FLAMENCOS_ADDON: Final = re.compile(r"Flamenco/([0-9][\w.+-]{0,40}) \(Blender a
 PAGE_SIZE: Final = 100
 
 _COLUMNS: Final = ("time", "who", "name", "machine", "what", "deed", "about")
-_FORMULAS: Final = ("=", "+", "-", "@", "\t", "\r")  # a spreadsheet would calculate these cells
+# A spreadsheet would run a cell that begins with one of these characters as a formula.
+_FORMULAS: Final = ("=", "+", "-", "@", "\t", "\r")
 
 
 async def get_version(request: web.Request, farm: Farm) -> wire.FlamencoVersion:
-    """Flamenco's add-on submits only to a manager of its own version."""
+    """Return the version of Flamenco that this farm claims to be.
+
+    Flamenco's add-on submits only to a manager of its own version. So the add-on is told its own
+    version, unless a setting fixes another.
+    """
     addon = _FLAMENCOS_ADDON.match(request.headers.get(hdrs.USER_AGENT, ""))
     is_set = farm.manager.settings.stored("short_version") is not None
     version = farm.manager.settings.now.short_version if is_set or addon is None else addon[1]

@@ -1,8 +1,8 @@
 """Small middlewares: errors, the addressee, OPTIONS, indented JSON, secrets, the requester.
 
-A person whose browser may not open a page gets the reason as plain text.
-
-While the farm has no manager, workers get a response that they can handle (`Routing`).
+Errors are sent as JSON, with two exceptions. A browser that may not open a page gets the reason as
+plain text. And while the farm has no manager, workers get a response that they can cope with, as
+`Routing` describes.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
         return response
     except Exception as error:
         if isinstance(error, ConnectionError) and request_context.client_disconnected(request):
-            return empty_response()  # nobody receives it
+            return empty_response()  # The client is gone, so nobody receives this.
         log.exception("%s %s failed", request.method, request.path)
         return error_response(500, str(errors.unexpected("The node has an internal error", error)))
 
@@ -148,12 +148,12 @@ async def pretty_json_middleware(request: web.Request, handler: Handler) -> web.
 
 @web.middleware
 async def masking_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Replace the body of a report that contains secrets.
+    """Mask secrets, such as passwords, in the body of a worker's report.
 
-    Each node on the way does it: only the worker's own node knows the secrets of that machine.
+    Each node on the way does this, as only the worker's own node knows that machine's secrets.
     """
     if request.match_info.route.name in _REPORTS and request.content_type == "application/json":
-        with suppress(NotAllowed, BadBody, RecursionError):  # the handler refuses these
+        with suppress(NotAllowed, BadBody, RecursionError):  # The handler refuses such requests.
             _, password = request_context.worker_credentials(request)
             report = decode(await request_context.read_json(request), object, "report")
             secrets = request.app[FARM].manager.settings.secrets.including(password)
@@ -177,10 +177,10 @@ def _masked(value: object, secrets: Secrets, field: str = "") -> object:
 
 @web.middleware
 async def requester_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Make the requester known to the decisions of this request.
+    """Note who has sent a change, so that the journal can name them for the resulting decisions.
 
-    The journal gets the machine, and the name in the header `From`. That name is not checked; in a
-    locked farm, the name of the link stands for the machine.
+    The journal gets the caller's machine, and the name in the header `From`. That name is not
+    checked. In a locked farm, the name of the caller's access link stands for the machine.
     """
     if routing_of(request.match_info.route.name) is not Routing.MANAGER_WRITE:
         return await handler(request)
@@ -190,11 +190,11 @@ async def requester_middleware(request: web.Request, handler: Handler) -> web.St
     try:
         return await handler(request)
     finally:
-        CURRENT_REQUESTER.reset(token)  # further requests of this connection share the context
+        CURRENT_REQUESTER.reset(token)  # Later requests of this connection share the context.
 
 
 def _requester_machine(request: web.Request) -> str:
-    """Return the machine's name if it belongs to the farm, otherwise its address."""
+    """Return how the journal names a caller's machine: by access link, node name, or address."""
     farm, context = request.app[FARM], context_of(request)
     if (link := farm.lock.access.links.get(request_context.caller_of(request).link)) is not None:
         return f"the link “{link.name}”"

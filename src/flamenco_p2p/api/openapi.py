@@ -31,15 +31,15 @@ _TAGS: Final = {
     "shaman": "File uploads for jobs.",
     "p2p": "Additions of flamenco-p2p.",
 }
-# Schemas that no request or response body names: parts of raw JSON, and events.
+# No request or response body names these schemas. They describe events, and parts of raw JSON.
 _EXTRA_SCHEMAS: Final[tuple[type[Struct], ...]] = (
     AvailableJobType,
     Command,
     *(record for name, record in vars(events).items() if name.startswith("Event")),
     events.News,
 )
-# Responses with a new id: the path parameter it fits, and its field. They link to the operations
-# with that parameter.
+# These operations answer with a new id. Each maps to the path parameter that takes the id, and to
+# the response's field that has it. The document links them to all operations with that parameter.
 _LINKED_IDS: Final = {
     "submitJob": ("job_id", "id"),
     "scheduleTask": ("task_id", "uuid"),
@@ -75,16 +75,16 @@ _MEDIA_SCHEMAS: Final[dict[str, Schema]] = {
 }
 _BINARY: Final[Schema] = {"type": "string", "format": "binary"}
 _LEFT_OUT: Final = (
-    *("contentEncoding", "prefixItems", "propertyNames"),  # only in OpenAPI 3.1
-    *("exclusiveMinimum", "exclusiveMaximum"),  # numbers there, but switches in 3.0
-    "default",  # the generator writes invalid code for some, and sends the others
-    "pattern",  # it fails to make examples for some
+    *("contentEncoding", "prefixItems", "propertyNames"),  # OpenAPI 3.0 lacks these keywords.
+    *("exclusiveMinimum", "exclusiveMaximum"),  # These are numbers in 3.1, but booleans in 3.0.
+    "default",  # OpenAPI Generator writes invalid code for some defaults, and sends the others.
+    "pattern",  # OpenAPI Generator fails to make examples for some patterns.
 )
 
 
 @functools.cache
 def openapi_document(version: str) -> bytes:
-    """Return the document in OpenAPI 3.1, as JSON; `version` is the program's."""
+    """Return the API's description in OpenAPI 3.1, as JSON. `version` is this program's version."""
     paths: dict[str, dict[str, Any]] = {}
     for operation in ROUTES:
         paths.setdefault(operation.path, {})[operation.method.lower()] = _describe(operation)
@@ -129,7 +129,7 @@ def _describe(operation: Route[Any, Any]) -> dict[str, Any]:
     if operation.worker_auth:
         described["security"] = [{"worker_auth": []}]
     else:
-        described["x-role"] = operation.role.name.lower()  # in a locked farm
+        described["x-role"] = operation.role.name.lower()  # The role applies in a locked farm.
         if operation.only:
             described["summary"] += f" Only for {operation.only.value}."
     if operation.operation_id in _LINKED_IDS:
@@ -143,7 +143,7 @@ def _responses(route: Route[Any, Any]) -> dict[int, Any]:
 
 
 def _tag(operation: Route[Any, Any]) -> str:
-    """Return the tag, which follows from the path: /api/v3/jobs/… has the tag "jobs"."""
+    """Return an operation's OpenAPI tag, which follows from its path: "jobs" for /api/v3/jobs/…."""
     _, _, api, subject, *_ = operation.path.split("/")
     if api == "p2p":
         return api
@@ -183,7 +183,7 @@ def _schemas() -> dict[str, Any]:
         schemas[body.name] = {**schema, "description": body.description}
     for schema in schemas.values():
         text = inspect.cleandoc(schema.pop("description", ""))
-        # The further sentences about an enum are for readers of the code.
+        # Only an enum's first sentence is published. The rest is for readers of the code.
         schema["description"] = text.partition(". ")[0] if "enum" in schema else text
     # The empty status, of a worker that never signed on, is internal.
     schemas["WorkerStatus"]["enum"].remove("")
@@ -192,7 +192,7 @@ def _schemas() -> dict[str, Any]:
 
 @functools.cache
 def flamenco_document(version: str) -> bytes:
-    """Return the document in OpenAPI 3.0; `version` is the program's.
+    """Return the API's description in OpenAPI 3.0, as JSON. `version` is this program's version.
 
     Flamenco generates its clients with OpenAPI Generator 5, which cannot read OpenAPI 3.1. Its
     add-on imports schemas by their names, and the generated code checks the type of each argument.
@@ -217,7 +217,7 @@ def _convert_operation(operation: dict[str, Any]) -> None:
             for name, kind in _UPLOAD_HEADERS.items()
         ]
     for body in (operation.get("requestBody", {}), *operation["responses"].values()):
-        body.pop("links", None)  # no generated client uses them
+        body.pop("links", None)  # No generated client uses links.
         for kind, media in body.get("content", {}).items():
             media.setdefault("schema", _MEDIA_SCHEMAS.get(kind, _BINARY))
 

@@ -31,8 +31,8 @@ CONNECT_TIMEOUT_S: Final = 2.0
 COMMAND_TIMEOUT_S: Final = 150.0
 
 SAMPLE_INTERVAL_S: Final = 15
-MAX_SAMPLES: Final = 80  # twenty minutes
-GPU_SAMPLING_S: Final = 120.0  # how long the GPU is measured after a request for the history
+MAX_SAMPLES: Final = 80  # The samples cover twenty minutes.
+GPU_SAMPLING_S: Final = 120.0  # The GPU is measured this long after a request for the history.
 
 COMMAND_LOCK: Final = web.AppKey("command_lock", asyncio.Lock)
 NODE_CLIENT: Final = web.AppKey("node_client", aiohttp.ClientSession)
@@ -55,7 +55,7 @@ async def forward_to_node(request: web.Request, url: str) -> web.Response:
     target = url.rstrip("/") + request.path
     body = await read_body(request) if request.body_exists else None
     headers: dict[str, str] = {hdrs.CONTENT_TYPE: request.content_type} if body else {}
-    # Another node at its address would forward the request again, to itself.
+    # Name the intended node. Another node at its address would forward the request to itself.
     headers[ADDRESSEE_HEADER] = request.match_info["node_id"]
     try:
         async with request.app[FARM].lock.connector.request(
@@ -77,8 +77,11 @@ async def forward_to_node(request: web.Request, url: str) -> web.Response:
 async def first_success(
     request: web.Request, nodes: Iterable[NodeView]
 ) -> web.StreamResponse | None:
-    """Ask one node after the other, and stream the first answer that is no error."""
-    if ADDRESSEE_HEADER in request.headers:  # a node asks, and tries the others itself
+    """Send a request to one node after the other, and stream the first successful answer.
+
+    Return None if no node has succeeded.
+    """
+    if ADDRESSEE_HEADER in request.headers:  # The caller is a node that tries the others itself.
         return None
     timeout = aiohttp.ClientTimeout(sock_read=COMMAND_TIMEOUT_S, sock_connect=CONNECT_TIMEOUT_S)
     part = {"Range": request.headers[hdrs.RANGE]} if hdrs.RANGE in request.headers else {}
@@ -104,7 +107,7 @@ async def first_success(
 
 
 class LoadHistory:
-    """The load of this machine in the last minutes. `folder`: on the disk to measure."""
+    """Records this machine's load over the last minutes. The disk of `folder` is measured."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -114,7 +117,7 @@ class LoadHistory:
     async def run(self) -> None:
         while True:
             await clock.aligned_sleep(SAMPLE_INTERVAL_S)
-            with suppress(OSError):  # a disk that does not answer must not end the node
+            with suppress(OSError):  # A failing disk must not end the node.
                 self._loads.append(await self._sample())
 
     async def current(self) -> Load:

@@ -1,4 +1,4 @@
-"""Runs commands of this program for the page, so that a button does just what its command does."""
+"""Run this program's commands for the page, so that a button does just what its command does."""
 
 from __future__ import annotations
 
@@ -13,11 +13,12 @@ from flamenco_p2p.farm.errors import InternalError
 async def run_command(
     farm: Farm, *arguments: str, on_line: Callable[[str], None] = lambda _: None
 ) -> tuple[int, list[str]]:
-    """Run a command as this machine's user; return its status and its lines.
+    """Run a command of this program as the node's user; return its exit status and output lines.
 
     Raises `InternalError` if it cannot start.
     """
-    from flamenco_p2p.worker import process  # a node imports it in a thread, when it starts
+    # This slow import is put off, so that a starting node can do it in a thread.
+    from flamenco_p2p.worker import process
 
     folder = farm.files.root.parent
     program = await asyncio.to_thread(read_start_command, folder)

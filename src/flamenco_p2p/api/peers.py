@@ -31,12 +31,13 @@ from flamenco_p2p.wire.files import peers as wire
 log = logging.getLogger(__name__)
 
 CLOSE_TIMEOUT_S = 1.0
-WRITE_TIMEOUT_S = 20.0  # other nodes wait for their turn
+WRITE_TIMEOUT_S = 20.0  # A slower receiver is disconnected, as other nodes wait for their turn.
 GENERATION_ID_BYTES = 16
 
 _WRITE_BYTES = 256 * 1024
 
-ARTIFACT_WRITE_TIMEOUT_S = 60.0  # for a page of the list; the client downloads files in between
+# A node may take this long to read a page of the list, because it downloads files in between.
+ARTIFACT_WRITE_TIMEOUT_S = 60.0
 
 
 async def connect_peer(request: web.Request, farm: Farm) -> web.StreamResponse:
@@ -167,7 +168,8 @@ async def serve_blob(request: web.Request, farm: Farm) -> web.StreamResponse:
                 )
             return response
         if request.transport is not None:
-            request.transport.set_write_buffer_limits(0)  # `drain` then sends all headers
+            # Without a buffer, `drain` returns only when all headers are sent.
+            request.transport.set_write_buffer_limits(0)
         writer = await response.prepare(request)
         if writer is not None and request.method != hdrs.METH_HEAD:
             await writer.drain()
@@ -182,7 +184,10 @@ async def _send_encrypted(
     open_file: OpenFile,
     pieces: range,
 ) -> None:
-    """Send a part of a file through the event loop, which has the keys of the connection."""
+    """Send a part of a file over TLS.
+
+    `sendfile` cannot do this, because only the event loop has the keys of the connection.
+    """
 
     def read(start: int) -> bytes:
         with open_file() as file:
@@ -216,7 +221,7 @@ async def _send_file(
         return False
 
     def abort() -> None:
-        with suppress(OSError):  # the connection may be closed already
+        with suppress(OSError):  # The connection may be closed already.
             connection.shutdown(SHUT_RDWR)
 
     if not await run_cancellable(threads, send, abort):
@@ -230,7 +235,11 @@ async def _read_blobs(request: web.Request) -> list[Blob]:
 
 
 async def list_parts(request: web.Request, farm: Farm) -> web.StreamResponse:
-    """Filters: `task` for its log, `job` for its pictures, `stills` for its thumbnails."""
+    """List the files of logs and pictures that this node stores, for another node to copy.
+
+    The query may narrow the list: `task` selects a task's log, `job` a job's preview pictures, and
+    `stills` a job's thumbnails.
+    """
     pages = _pages(farm.artifact_replication.parts, request)
     response = web.StreamResponse(headers={"Content-Type": "text/plain; charset=utf-8"})
     lines = ("".join(map(artifacts.format_part_line, page)).encode() async for page in pages)

@@ -1,6 +1,6 @@
-"""Handlers for the report of a problem: the selftest runs as a child, and the page follows it.
+"""Handlers for *Report a Problem*: a child process runs the selftest, and the page follows it.
 
-The report has this node's log, which names the paths of its user. So nobody else gets it.
+The report contains this node's log, which names its user's paths. So only that user gets it.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ from flamenco_p2p.system.background import background
 from flamenco_p2p.system.tools import text_of
 from flamenco_p2p.wire.machines import ProblemReport
 
-FILE: Final = "logs/report.txt"  # in the data folder
+FILE: Final = "logs/report.txt"  # The path is relative to the data folder.
 _DEED: Final = "make a report of its machine"
 
 
 class Reporter:
-    """Makes one report at a time, while `run` runs."""
+    """Makes problem reports in the background, one at a time, for as long as `run` runs."""
 
     def __init__(self, farm: Farm) -> None:
         self._farm = farm
@@ -58,7 +58,7 @@ class Reporter:
         return await asyncio.to_thread(text_of, path) or output
 
     def _show_step(self, line: str) -> None:
-        if line.endswith("?"):  # the selftest asks a question before each step
+        if line.endswith("?"):  # The selftest announces each step with a question.
             self.report = replace(self.report, step=line)
 
 

@@ -21,13 +21,16 @@ from flamenco_p2p.store.reads.journal import JournalQuery
 from flamenco_p2p.store.reads.lists import JobOrder, JobQuery, TaskQuery
 from flamenco_p2p.wire.route import MAX_LIMIT
 
-_MAX_DIGITS: Final = 18  # such numbers fit into SQLite's integers
+_MAX_DIGITS: Final = 18  # Numbers of this length fit into SQLite's integers.
 
 EnumT = TypeVar("EnumT", bound=StrEnum)
 
 
 class WorkerQuery(NamedTuple):
-    """A filter for workers; not part of the store, because all workers are in memory."""
+    """A filter for the list of workers.
+
+    Unlike the other queries, it is not defined in the store, because all workers are in memory.
+    """
 
     statuses: tuple[WorkerStatus, ...]
     tag: TagId | None

@@ -66,14 +66,17 @@ CHUNK_BYTES = 64 * 1024
 MAX_LONG_POLL_S = 30.0
 
 FORWARDED: Final = "X-Flamenco-Forwarded"
-"""The id of the node that forwards a request. Only members may send this and the next two."""
+"""Carries the id of the node that forwards a request.
+
+Only members may send this header, `FORWARDED_FOR` and `RESENT`.
+"""
 
 FORWARDED_FOR: Final = "X-Forwarded-For"
 RESENT: Final = "X-Flamenco-Resent"
-"""The request was sent to a manager before, which did not answer."""
+"""Marks a request that was sent to a manager before, without getting an answer."""
 
 CONVERTING: Final = web.AppKey("converting", asyncio.Lock)
-"""Held while Blender converts a picture: a node starts only one for all its pages."""
+"""A lock that is held while Blender converts a picture, so that only one such Blender runs."""
 
 CALLER: Final = web.RequestKey("caller", Caller)
 
@@ -85,7 +88,7 @@ DOWNLOADS_PATH: Final = "/get"
 REFERENCE_PATH: Final = "/api/v3/swagger-ui"
 
 ARTIFACT_ROUTE: Final = "jobFile"
-"""The route to logs and pictures, which is not part of the API."""
+"""The name of the route that serves logs and pictures. It is not among the API's routes."""
 
 OPEN_PAGES: Final = frozenset({
     "/", "/jobs", "/jobs/{path}", "/machines", "/machines/{path}", "/settings", "/settings/{path}",
@@ -95,7 +98,7 @@ OPEN_PAGES: Final = frozenset({
     DOWNLOADS_PATH, DOWNLOADS_PATH + "/{name}", DOWNLOADS_PATH + ".sh", DOWNLOADS_PATH + ".ps1",
     "/blender/index.json", "/blender/{name}", "/flamenco-addon.zip", "/flamenco3-addon.zip",
 })  # fmt: skip
-"""The routes beside the API that a locked farm leaves open: the program, nothing of the farm."""
+"""The pages that everybody may open in a locked farm. They show the program, not the farm."""
 
 WORKER_ROUTES: Final = frozenset(op.operation_id for op in ROUTES if op.worker_auth)
 
@@ -107,7 +110,10 @@ _ROUTING: Final = {op.operation_id: op.routing for op in ROUTES} | {
 
 
 class Channel(Protocol):
-    """Chat or mail. Both tell why sending has failed, or ""."""
+    """A way to send messages to people: chat or mail.
+
+    `problem` and `send_test` return why sending has failed, or "" if it has not.
+    """
 
     @property
     def problem(self) -> str: ...
@@ -132,12 +138,12 @@ class Farm(Struct, frozen=True, kw_only=True):
     cluster: ClusterStatus
     transport: Transport
     snapshots: SnapshotServer
-    token: str  # known only to programs of this machine's user
+    token: str  # Only the programs of this machine's user know the token.
     departure: Departure
-    stop: Callable[[], None]  # stops this node
+    stop: Callable[[], None]  # Stops this node.
     artifact_replication: ArtifactSync
-    worker: Callable[[], WorkerService | None]  # None if this machine does not render
-    problems: Callable[[], tuple[str, ...]]  # what this node should do for the farm and cannot
+    worker: Callable[[], WorkerService | None]  # Returns None if this machine does not render.
+    problems: Callable[[], tuple[str, ...]]  # Returns what this node fails to do for the farm.
     channels: Mapping[str, Channel]
     output_folders: OutputFolders
     submissions: Submissions
@@ -145,13 +151,13 @@ class Farm(Struct, frozen=True, kw_only=True):
     blobs: BlobStore
     lock: LockState
     applicant: Applicant
-    url: Callable[[], str]  # this node's address on this machine
+    url: Callable[[], str]  # Returns the address at which this machine reaches its node.
     software: SoftwareService
     power: PowerService
     removal: RemovalService
     missing_nodes: MissingNodes
     firewall: FirewallWatch
-    apply_settings: Callable[[], None]  # tells the parts of this node that `config` has changed
+    apply_settings: Callable[[], None]  # Tells the parts of this node that `config` has changed.
     join_by_address: Callable[[Address], Awaitable[Meeting]]
 
     @property
@@ -177,16 +183,16 @@ FARM: Final = web.AppKey("farm", Farm)
 
 
 class RequestContext(Struct):
-    """Facts about a request beyond its bytes, whichever managers it is sent to."""
+    """What a node knows about a request. It lasts while the request is sent to several managers."""
 
-    client_address: str  # of the original client, also if a node forwarded the request
+    client_address: str  # This is the original client's, even if a node has forwarded the request.
     forwarded: bool
     resent: bool
     began_s: float
-    request_id: RequestId | None = None  # set by the first node; new ids derive from it
+    request_id: RequestId | None = None  # The first node sets it, and new ids derive from it.
     body: bytes | None = None
-    body_started: bool = False  # a part of the body was read and not kept
-    data_age_s: float | None = None  # the age of the response's data, if the client has to know
+    body_started: bool = False  # True once a part of the body was read and not kept.
+    data_age_s: float | None = None  # None unless the client must be told that the data may be old.
 
 
 _REQUEST_CONTEXT = web.RequestKey("context", RequestContext)
@@ -258,7 +264,7 @@ def empty_response(status: int = 204) -> web.Response:
 
 
 async def read_record(request: web.Request, type: type[T], what: str) -> T:
-    """Return a JSON body as a `type`; errors call it `what`. Raises `Refused`."""
+    """Decode a JSON body as `type`. Error messages call the body `what`. Raises `Refused`."""
     return decode(await read_json(request), type, what)
 
 
@@ -276,7 +282,7 @@ def require_json(request: web.Request) -> None:
 
 
 async def read_body(request: web.Request) -> bytes:
-    """Return the body; can be called repeatedly. Raises `TooLarge`."""
+    """Return a request's body, which is kept for further calls. Raises `TooLarge`."""
     context = context_of(request)
     if context.body is None:
         max_bytes = _MAX_BODY_BYTES.get(request.match_info.route.name or "", MAX_JSON_BYTES)
@@ -314,7 +320,10 @@ def too_large(max_bytes: int) -> TooLarge:
 
 
 def read_id(text: str, thing: str, source: str) -> bytes:
-    """Return the id of a thing, which people find in `source`. Raises `Refused`."""
+    """Parse a UUID from a request. Raises `Refused` if it is invalid.
+
+    The error names the `thing` whose id is wrong, and the `source` where people can find the id.
+    """
     if (raw := parse_id(text)) is None:
         raise Refused(f"The {thing}'s id is not a UUID.", remedy=f"Copy it from {source}.")
     return raw
@@ -353,7 +362,7 @@ def blob_in_path(request: web.Request) -> Blob:
 
 
 def request_id(request: web.Request) -> RequestId:
-    """Return the id of a change: the client's, or a new one. Raises `Refused`."""
+    """Return a request's idempotency key: the client's, or else a new one. Raises `Refused`."""
     context = context_of(request)
     if context.request_id is None:
         text = request.headers.get("Idempotency-Key", "")
@@ -369,7 +378,10 @@ def request_id(request: web.Request) -> RequestId:
 def suppress_if_resent(
     request: web.Request, error: type[Exception]
 ) -> AbstractContextManager[None]:
-    """Ignore an error of a resent request: its first attempt may have made the change."""
+    """Return a context that ignores `error` if the request is being sent for a second time.
+
+    The first attempt may already have made the change.
+    """
     return suppress(error) if context_of(request).resent else nullcontext()
 
 
@@ -382,7 +394,7 @@ def requested_wait_s(request: web.Request) -> float:
     for preference in request.headers.get("Prefer", "").split(","):
         name, _, value = preference.strip().partition("=")
         if name.strip().lower() == "wait" and value.strip().isdecimal():
-            # A worker that waits must not count as silent.
+            # The wait stays below the workers' timeout, or a waiting worker would count as silent.
             timeout_s = request.app[FARM].manager.settings.now.worker_timeout_ms / 1000
             wanted_s = min(float(value), MAX_LONG_POLL_S, timeout_s / 2 or MAX_LONG_POLL_S)
             return max(0.0, wanted_s - (clock.steady_s() - context_of(request).began_s))
@@ -390,8 +402,8 @@ def requested_wait_s(request: web.Request) -> float:
 
 
 def role_of(route: web.AbstractRoute) -> Role:
-    """Return who may use a route in a locked farm."""
-    if route.resource is None:  # there is nothing at this address
+    """Return the least role that may use a route in a locked farm."""
+    if route.resource is None:  # There is nothing at this address, so everybody may get the 404.
         return Role.OPEN
     if route.resource.canonical in OPEN_PAGES:
         return Role.OPEN

@@ -1,4 +1,7 @@
-"""The HTTP server of a node: HTTP and TLS on one port, and access links before any path."""
+"""The HTTP server of a node.
+
+It serves plain HTTP and TLS on one port, and accepts an access link in front of any path.
+"""
 
 from __future__ import annotations
 
@@ -29,16 +32,16 @@ _IPV4 = "0.0.0.0"  # noqa: S104 -- a farm is for the local network
 PORT_NOT_FREE = frozenset({errno.EADDRINUSE, errno.EACCES})
 
 LINK_KEY: Final = web.RequestKey("link_key", str)
-"""The key of the link with which the address of a request began."""
+"""The key of the access link that stood in front of a request's path, if there was one."""
 
-_TLS_HANDSHAKE: Final = 22  # HTTP begins with a letter
+_TLS_HANDSHAKE: Final = 22  # TLS begins with this byte, whereas HTTP begins with a letter.
 _SILENCE_S: Final = 300.0
 _HANDSHAKE_S: Final = 20.0
 _LINK: Final = re.compile(rf"{LINK_PREFIX}([^/?]+)/*(.*)", re.DOTALL)
 
 
 class HttpServer:
-    """Serves on the configured port or the next free one. `port`: 0 until it serves."""
+    """Serves HTTP on the configured port, or on the next free one. `port` is 0 until it serves."""
 
     def __init__(self, host: str, configured_port: int) -> None:
         self._host = host
@@ -47,7 +50,7 @@ class HttpServer:
 
     @property
     def url(self) -> str:
-        """Address on this machine."""
+        """The address at which programs on this machine reach the server."""
         return f"http://{'127.0.0.1' if self._host in ALL_INTERFACES else self._host}:{self.port}"
 
     @asynccontextmanager
@@ -78,7 +81,8 @@ class HttpServer:
                 if site in runner.sites:
                     await site.stop()
                 if port == last or error.errno not in PORT_NOT_FREE:
-                    # Without the library's additions. Errors of host names are negative.
+                    # `strerror` omits what asyncio adds to the message. It cannot explain the
+                    # errors of host names, whose numbers are negative.
                     number = error.errno or 0
                     reason = os.strerror(number) if number > 0 else error.strerror
                     raise Refused(
@@ -96,13 +100,13 @@ class HttpServer:
 
 
 def _check_loopback(port: int) -> None:
-    """Raise `OSError` if another program serves this port to this machine alone.
+    """Raise `OSError` if another program already listens on this port at the loopback address.
 
-    Windows and macOS would still give the port to the node, but this machine's callers to the
-    other program.
+    Windows and macOS would still let the node bind the port on all addresses, but would send this
+    machine's callers to the other program.
     """
     with socket.socket() as probe:
-        if os.name == "posix":  # else connections that have just ended count, too
+        if os.name == "posix":  # Without this option, recently closed connections block the port.
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             probe.bind(("127.0.0.1", port))
@@ -114,20 +118,21 @@ def _check_loopback(port: int) -> None:
 async def _serve_ipv6(runner: web.AppRunner, port: int) -> None:
     """Serve on the machine's IPv6 addresses, too. Some networks have no others.
 
-    They get a socket of their own, so that callers with an IPv4 address keep it.
+    IPv6 gets a socket of its own, so that IPv4 callers do not appear with mapped IPv6 addresses.
     """
     try:
         bound = socket.create_server(("::", port), family=socket.AF_INET6)
-    except OSError as error:  # many machines have no IPv6
+    except OSError as error:  # Many machines have no IPv6.
         log.info("not serving on IPv6: %s", error)
         return
     await web.SockSite(runner, bound).start()
 
 
 class OnePortRunner(web.AppRunner):
-    """Runs an application; its sites also speak TLS. `make_context` blocks.
+    """Runs an application so that each of its ports accepts both plain HTTP and TLS.
 
-    A second port would need another rule in the firewall of each machine.
+    A second port for TLS would need another rule in the firewall of each machine. `make_context`
+    creates the TLS context, and blocks.
     """
 
     def __init__(self, app: web.Application, make_context: Callable[[], ssl.SSLContext]) -> None:
@@ -161,7 +166,7 @@ class OnePortRunner(web.AppRunner):
         return cast(web.Server, super().server)
 
     async def context(self) -> ssl.SSLContext:
-        """Return the context for TLS; open farms never need it."""
+        """Return the TLS context. It is made on first use, because open farms never need it."""
         self._context = self._context or await asyncio.to_thread(self._make_context)
         return self._context
 
@@ -175,7 +180,7 @@ class OnePortRunner(web.AppRunner):
 
 
 class _NewConnection(asyncio.Protocol):
-    """Waits for the first bytes, and then hands the connection to HTTP, or to TLS and HTTP."""
+    """Waits for a connection's first bytes, and then hands it to HTTP, with or without TLS."""
 
     def __init__(self, runner: OnePortRunner) -> None:
         self._runner = runner
@@ -201,7 +206,8 @@ class _NewConnection(asyncio.Protocol):
         self._runner.undecided.discard(self)
 
     def data_received(self, data: bytes) -> None:
-        self._received += data  # Windows may read once more after the pause, or after the abort
+        # Windows may deliver data once more after reading was paused, or after an abort.
+        self._received += data
         if self._handshake is not None or self._transport.is_closing():
             return
         if data[0] == _TLS_HANDSHAKE:
@@ -222,7 +228,8 @@ class _NewConnection(asyncio.Protocol):
         loop = asyncio.get_running_loop()
         try:
             context = await self._runner.context()
-            # `start_tls` connects its protocol in the next round of the loop, and reads after it.
+            # `start_tls` installs its protocol in the loop's next round, and begins to read in the
+            # round after. The bytes that have already been read must be replayed in between.
             loop.call_soon(loop.call_soon, self._replay_first_bytes)
             secure = await loop.start_tls(
                 self._transport, self, context, server_side=True, ssl_handshake_timeout=_HANDSHAKE_S
@@ -233,7 +240,8 @@ class _NewConnection(asyncio.Protocol):
         if secure is None or self not in self._runner.undecided:
             self._finish()
             self._transport.abort()
-        else:  # with the request that has arrived together with the end of the handshake
+        else:
+            # This also passes on a request that has arrived together with the end of the handshake.
             self._hand_over(secure)
 
     def _replay_first_bytes(self) -> None:

@@ -1,6 +1,6 @@
 """Handlers for the farm's settings and variables, also in Flamenco's format.
 
-A variable is the setting `variables.NAME`.
+Each variable is stored as a setting with the name `variables.NAME`.
 """
 
 from __future__ import annotations
@@ -111,7 +111,7 @@ async def get_configuration(farm: Farm) -> wire.ManagerConfiguration:
     return wire.ManagerConfiguration(
         storage_location=settings.jobs_folder,
         shaman_enabled=settings.now.shaman_enabled,
-        is_first_run=False,  # a farm works with its defaults
+        is_first_run=False,  # A farm works with its defaults, so it needs no setup assistant.
     )
 
 
@@ -146,7 +146,8 @@ async def save_setup_assistant_config(
 
 async def get_configuration_file(request: web.Request, farm: Farm) -> dict[str, Any]:
     address = request.transport.get_extra_info("sockname") if request.transport else None
-    own = {  # Flamenco has these in its file; here, each node has its own
+    # Flamenco has these settings in its configuration file. Here, each node has its own values.
+    own = {
         "listen": f":{address[1]}" if address else "",
         "database": "farm.db",
         "local_manager_storage_path": "job-files",
@@ -216,10 +217,13 @@ async def path_in_body(request: web.Request) -> str:
 
 
 async def find_blender_exe_path(request: web.Request) -> list[wire.BlenderPathCheckResult]:
-    """Everybody may see the Blenders that this node found; only its user may start a search."""
+    """List the Blenders on this machine.
+
+    Everybody may see those that the worker has found. Only this machine's user starts a new search.
+    """
     blenders: Sequence[BlenderProgram] = ()
     if (worker := request.app[FARM].worker()) is not None:
-        search = worker.programs  # it may still be running; this request must not cancel it
+        search = worker.programs  # The search may still run, and must not be cancelled from here.
         done, _ = await asyncio.wait([search], timeout=SEARCH_TIMEOUT_S)
         if done and not search.cancelled():
             blenders = search.result().blenders
@@ -232,7 +236,7 @@ async def find_blender_exe_path(request: web.Request) -> list[wire.BlenderPathCh
 def _render_program(program: BlenderProgram, on_path: str | None) -> wire.BlenderPathCheckResult:
     path, version = program.path, _version_text(program)
     match program.kind:
-        case "embedded":  # jobs that ask for `blender` use it
+        case "embedded":  # Jobs that ask for `blender` use the embedded Blender.
             return _result("", COMMAND, wire.BlenderPathSource.DEFAULT, f"{version}, embedded")
         case "configured" | "copied":
             return _result(path, path, wire.BlenderPathSource.INPUT_PATH, version)
@@ -243,7 +247,7 @@ def _render_program(program: BlenderProgram, on_path: str | None) -> wire.Blende
 
 
 def _program_at(path: str) -> str | None:
-    """Return the Blender at a path, which may also be its folder. Blocks."""
+    """Return the Blender executable at a path, which may also be its folder; or None. Blocks."""
     location = Path(path)
     if location.suffix == ".app":
         location /= "Contents/MacOS"
@@ -260,7 +264,7 @@ def _version_text(program: BlenderProgram) -> str:
 def _result(
     requested: str, path: str, source: wire.BlenderPathSource, cause: str
 ) -> wire.BlenderPathCheckResult:
-    """Return what was found for a request; without a `path`, nothing can be used."""
+    """Return the result of checking a Blender. An empty `path` means that none is usable."""
     return wire.BlenderPathCheckResult(
         input=requested, path=path, source=source, is_usable=bool(path), cause=cause
     )

@@ -27,7 +27,7 @@ async def stream_json_list(
 ) -> web.StreamResponse:
     """Send `{key: [...]}` in chunks, so that a long list is never in memory as a whole.
 
-    `total`: the number of items on all pages, added to the response.
+    `total` is the number of items on all pages. If it is given, it is added to the response.
     """
     response = web.StreamResponse(headers={"Content-Type": "application/json"})
     await response.prepare(request)
@@ -50,7 +50,10 @@ async def stream_json_list(
 
 
 def has_range(request: web.BaseRequest) -> bool:
-    """Unsupported ranges, such as several at once, are ignored, as RFC 9110 says."""
+    """Return whether a request asks for a byte range that this server supports.
+
+    Other ranges, such as several at once, are ignored, as RFC 9110 says.
+    """
     try:
         return hdrs.RANGE in request.headers and bool(request.http_range)
     except ValueError:
@@ -68,7 +71,7 @@ def requested_range(request: web.Request, size: int) -> tuple[int, int]:
 
 
 class FileResponse(web.FileResponse):
-    """Ignores unsupported ranges, which aiohttp would refuse."""
+    """Sends a file. An unsupported `Range` header is ignored, whereas aiohttp would refuse it."""
 
     async def prepare(self, request: web.BaseRequest) -> AbstractStreamWriter | None:
         if hdrs.RANGE in request.headers and not has_range(request):
@@ -81,7 +84,10 @@ class FileResponse(web.FileResponse):
 def range_response(
     request: web.Request, headers: Mapping[str, str], size: int, start: int, stop: int
 ) -> web.StreamResponse:
-    """Return the response for `size` bytes, or the requested range of them, without its body."""
+    """Return a response with the headers for bytes `start` to `stop` of `size` bytes in all.
+
+    The caller sends the body.
+    """
     response = web.StreamResponse(headers={**headers, hdrs.ACCEPT_RANGES: "bytes"})
     response.content_length = stop - start
     if has_range(request):
@@ -98,7 +104,7 @@ def blob_response(request: web.Request, blob: Blob, start: int, stop: int) -> we
 def disconnect(request: web.Request) -> None:
     """Break the connection, so that the client sees that the response is incomplete."""
     if request.transport is not None:
-        with suppress(AttributeError):  # asyncio's TLS raises this once it was closed twice
+        with suppress(AttributeError):  # asyncio raises this if TLS has been closed twice.
             request.transport.abort()
 
 
@@ -108,7 +114,7 @@ async def send_chunks(
     chunks: AsyncIterable[bytes],
     timeout_s: float,
 ) -> None:
-    """Start a response and send its body; disconnect a client that needs longer for a chunk."""
+    """Start a response and send its body. Disconnect a client that takes too long for one chunk."""
     await response.prepare(request)
     try:
         async for chunk in chunks:
@@ -119,7 +125,10 @@ async def send_chunks(
 
 
 class ResponseCache(Generic[T]):
-    """Values with an expiry time. There are only a few keys, so their locks are kept."""
+    """Caches computed responses until they expire.
+
+    There are only a few keys, so their locks are never removed.
+    """
 
     def __init__(self) -> None:
         self._locks: defaultdict[Hashable, asyncio.Lock] = defaultdict(asyncio.Lock)
@@ -144,7 +153,10 @@ RESPONSE_CACHE: Final = web.AppKey[ResponseCache[bytes]]("response_cache")
 async def cached_json_response(
     request: web.Request, key: Hashable, compute: Callable[[], Awaitable[object]], ttl_s: float
 ) -> web.Response:
-    """Return a cached record as JSON; the response is empty for None."""
+    """Return the record that `compute` makes as JSON, from a cache that lasts for `ttl_s`.
+
+    If the record is None, the response is empty.
+    """
 
     async def encoded() -> bytes:
         return b"" if (record := await compute()) is None else encode(record)

@@ -24,7 +24,10 @@ async def add_trusted_networks(farm: Farm, body: wire.HomeNetworks, key: Request
 
 @web.middleware
 async def choice_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Tell the node that a person has asked, as the manager may be on another network."""
+    """After a person has trusted networks, record that choice on the node that they have asked.
+
+    The handler cannot do this, because it runs on the manager, which may be on another network.
+    """
     response, route = await handler(request), routes.ADD_TRUSTED_NETWORKS
     is_choice = request.match_info.route.name == route.operation_id
     if is_choice and response.status == HTTPStatus.NO_CONTENT and not context_of(request).forwarded:

@@ -42,10 +42,10 @@ from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.wire import tasks as wire_tasks
 from flamenco_p2p.wire import workers as wire
 
-OWN_USER_AGENT = "flamenco-p2p/"  # these workers upload a thumbnail of each frame themselves
+OWN_USER_AGENT = "flamenco-p2p/"  # Such workers upload a thumbnail of each frame themselves.
 IMAGE_TYPES = frozenset({"image/jpeg", "image/png"})
 SIGN_ON_RETRY_S = 0.5
-MAX_SECRET_BYTES = 72  # as in Flamenco's manager
+MAX_SECRET_BYTES = 72  # Flamenco's manager has the same limit.
 
 
 async def register_worker(request: web.Request, farm: Farm) -> wire.RegisteredWorker:
@@ -69,7 +69,7 @@ async def register_worker(request: web.Request, farm: Farm) -> wire.RegisteredWo
 
 
 async def sign_on(request: web.Request, farm: Farm, worker: WorkerId) -> wire.WorkerStateChange:
-    """Held until it succeeds, because workers do not retry."""
+    """Sign a worker on. The request waits until that succeeds, because workers do not retry it."""
     details = wire.parse_sign_on(await read_json(request))
     decision = SignOnWorker(
         worker=worker,
@@ -90,7 +90,7 @@ async def sign_on(request: web.Request, farm: Farm, worker: WorkerId) -> wire.Wo
             raise
         except TemporarilyUnavailable:
             if client_disconnected(request):
-                raise  # the worker will send a new request
+                raise  # The worker will send a new request.
             await asyncio.sleep(SIGN_ON_RETRY_S)
             continue
         return wire.WorkerStateChange(status_requested=status)
@@ -170,7 +170,8 @@ async def _assignment_response(
     commands = await farm.manager.dispatch.commands_of(assignment, worker)
     lease = farm.manager.live_state.claims.lease_of(worker, assignment.task)
     steps = 0 if lease is None else lease.steps_done
-    job_id = assignment.task.job  # a second attempt may follow the job's end
+    # A second attempt may begin after the job has ended, when only the tables have the job.
+    job_id = assignment.task.job
     job = farm.manager.live_state.jobs.get(job_id) or await farm.reads.job(job_id)
     is_own = job is not None and farm.manager.live_state.is_own(worker, job)
     holds = farm.manager.held_frames.order_for(worker, assignment)
@@ -190,7 +191,8 @@ async def task_update(request: web.Request, farm: Farm, worker: WorkerId) -> Non
         validate_file_path(file.path)
     if context_of(request).resent:
         update = structs.replace(update, redelivered=True)
-    if update.task_status is TaskStatus.COMPLETED:  # before anybody learns of the files
+    # Record the files as the farm's own before the report lets anybody learn of them.
+    if update.task_status is TaskStatus.COMPLETED:
         await farm.manager.file_protection.claim_results(worker, task)
     await farm.manager.dispatch.report(worker, task, update, request_id(request))
 
@@ -210,12 +212,13 @@ async def task_output_produced(request: web.Request, farm: Farm, worker: WorkerI
     if request.content_type not in IMAGE_TYPES:
         raise Refused("Only JPEG and PNG pictures are accepted.", remedy="Convert it first.")
     task, _ = await farm.manager.job_control.task(task_in_path_or_404(request))
-    farm.previews.require_capacity()  # before the picture is read into memory
+    farm.previews.require_capacity()  # Check this before the picture is read into memory.
     if not (picture := await read_body(request)):
         raise Refused("The picture is empty.")
     making = farm.previews.add(task.key.job, picture)
     if task.role is TaskRole.SLICE and task.frames.isdecimal():
-        for part in (await asyncio.shield(making))[:1]:  # the largest one, with all ranges so far
+        # The first preview is the largest. It shows all ranges of the image that are done so far.
+        for part in (await asyncio.shield(making))[:1]:
             await _store_as_thumbnail(farm, task.key, int(task.frames), farm.files.part(part))
     frame = task.frames if task.role.shows_frames else ""
     if frame.isdecimal() and not request.headers.get("User-Agent", "").startswith(OWN_USER_AGENT):
@@ -226,13 +229,13 @@ async def task_output_produced(request: web.Request, farm: Farm, worker: WorkerI
 
 
 async def _store_as_thumbnail(farm: Farm, task: TaskKey, frame: int, picture: Path) -> None:
-    with suppress(OSError):  # a newer one has replaced it
+    with suppress(OSError):  # A newer preview may have replaced the file.
         if thumbnail := await asyncio.to_thread(lambda: make_thumbnail(picture.read_bytes())):
             await farm.thumbnails.add(task, frame, thumbnail)
 
 
 async def fetch_workers(request: web.Request, farm: Farm) -> wire.WorkerList:
-    """Without parameters, the response is exactly Flamenco's."""
+    """List the workers. Without query parameters, the response is exactly Flamenco's."""
     live_state = farm.manager.live_state
     workers = sorted(live_state.workers.values(), key=lambda worker: worker.id)
     if (query := read_worker_query(request.query)) is None:
@@ -320,13 +323,13 @@ def _worker_in_path(request: web.Request) -> WorkerId:
 
 
 async def fetch_tags(farm: Farm) -> wire.WorkerTagList:
-    """Ids begin with their time, so the oldest tag comes first."""
+    """List the worker tags in the order of their ids, which begin with their creation time."""
     tags = farm.manager.live_state.tags
     return wire.WorkerTagList(tags=[wire.render_tag(tags[id_]) for id_ in sorted(tags)])
 
 
 async def create_tag(request: web.Request, farm: Farm) -> wire.WorkerTag:
-    """A retried request does not create a second tag."""
+    """Create a worker tag. Its id derives from the request, so a retry creates no second tag."""
     body = wire.parse_tag(await read_json(request))
     tag_id = body.chosen_id or TagId(request_id(request))
     tag = Tag(id=tag_id, name=body.name, description=body.description or "")

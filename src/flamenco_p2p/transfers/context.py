@@ -1,4 +1,4 @@
-"""What the parts that move the files of jobs share."""
+"""The services that all parts of this package use, and a base class that holds them."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ from flamenco_p2p.transfers.download import Downloader
 
 
 class TransferContext(Struct, frozen=True):
-    node: NodeId  # this one
-    platform: str  # determines which file names are valid
-    up: Callable[[], Set[NodeId]]  # the nodes that can be reached now, including this one
+    node: NodeId  # The id of the node that runs this code.
+    platform: str  # The operating system decides which file names are valid.
+    up: Callable[[], Set[NodeId]]  # Returns the reachable nodes, including this node.
     files: FileReads
     blobs: BlobStore
     workspaces: Workspaces
     output_folders: OutputFolders
     downloader: Downloader
     disk_cache: DiskCache
-    report: Callable[[FileLocation], None]  # tells the farm which files this node has
+    report: Callable[[FileLocation], None]  # Tells the farm which files this node has.
 
 
 class TransferPart:

@@ -1,8 +1,9 @@
 """Deliver results into the output folders on this machine.
 
-Results are downloaded and delivered as soon as their task is done. Now and then, all undelivered
-results are read: this or another node may have been off, or a disk full. Each job has a task of its
-own, which waits for as long as the job's folder hangs.
+Results are downloaded and delivered as soon as their task is done. A periodic check also reads the
+list of all undelivered results, because a node may have been off, or a disk full. Each job is
+delivered in *rounds*. A round is an asyncio task of its own, so a folder that hangs holds up only
+its own job.
 """
 
 from __future__ import annotations
@@ -49,10 +50,10 @@ from flamenco_p2p.transfers.stalls import Transfer
 log = logging.getLogger(__name__)
 
 CHECK_EVERY_S: Final = 10.0
-CHECK_SOON_S: Final = 0.5  # several machines return together
-MIN_PAUSE_S: Final = 0.1  # between checks
-AT_ONCE: Final = 4  # downloads in all, and groups of each job
-GROUP_SIZE: Final = 50  # tasks
+CHECK_SOON_S: Final = 0.5  # The short delay lets one check cover machines that return together.
+MIN_PAUSE_S: Final = 0.1  # Two checks are at least this far apart.
+AT_ONCE: Final = 4  # This limits the downloads of all jobs, and the groups that each job delivers.
+GROUP_SIZE: Final = 50  # The results of up to this many tasks are delivered together.
 IDLE_TIMEOUT_S: Final = 5.0
 FIRST_PAUSE_S: Final = 5.0
 MAX_PAUSE_S: Final = 300.0
@@ -66,11 +67,11 @@ def _how_to_get(job: JobId) -> str:
 
 
 class _Backoff(NamedTuple):
-    """A pause after a failed delivery. `problem`: its cause, if it is on this machine."""
+    """A pause before the next try, after the delivery of a task's results has failed."""
 
     failed_s: float
     length_s: float
-    problem: str
+    problem: str  # This is the cause of the failure if it lies on this machine, and otherwise "".
 
     @property
     def until_s(self) -> float:
@@ -83,26 +84,35 @@ class Delivery(TransferPart):
         self._title = title
         self._downloads = asyncio.Semaphore(AT_ONCE)
         self._wake_up = asyncio.Event()
-        self._due = defaultdict[JobId, set[TaskKey]](set)  # for each job's next round
-        self._checked: set[JobId] = set()  # all their undelivered results are due
+        # These tasks' results are delivered in the next round of their job.
+        self._due = defaultdict[JobId, set[TaskKey]](set)
+        # The next round of these jobs follows a full check, so it has all undelivered results.
+        self._checked: set[JobId] = set()
         self._rounds: dict[JobId, asyncio.Task[None]] = {}
         self._check_all_at_s = self._checked_s = 0.0
-        self._folders: dict[JobId, Path | None] = {}  # of the jobs that have claimed theirs
-        self._delivered: set[tuple[TaskKey, int]] = set()  # not yet known to the farm
-        self._not_downloaded: set[tuple[TaskKey, int]] = set()  # some blobs are not here
+        # A job has an entry once it has claimed its output folder. None means an unknown folder.
+        self._folders: dict[JobId, Path | None] = {}
+        # These tasks and epochs are delivered, but the farm's tables do not say so yet.
+        self._delivered: set[tuple[TaskKey, int]] = set()
+        # This node is known to lack some result blobs of these tasks and epochs.
+        self._not_downloaded: set[tuple[TaskKey, int]] = set()
         self._backoffs: dict[TaskKey, _Backoff] = {}
-        self._videos: dict[JobId, tuple[Path, Path]] = {}  # output folder, and that of a new video
+        # Each job with a newly delivered video maps to its output folder and the video's folder.
+        self._videos: dict[JobId, tuple[Path, Path]] = {}
         self._logged_failure, self._failures = "", FailureLog("delivering results")
         self._jobs: Mapping[JobId, JobWithFiles] = {}
-        self._path_locks = WeakValueDictionary[str, Lock]()  # two jobs may bring a name at once
+        # Each path has a lock, because two jobs may deliver to the same name at once.
+        self._path_locks = WeakValueDictionary[str, Lock]()
         self._new_path_lock = Lock()
-        # Copies of records, to read without blocking.
+        # The notices below are copies of database records, so that reading them does not block.
         self._has_read_notices = False
         self._lost_folders: Mapping[JobId, Path] = {}
         self._renamed: dict[JobId, Path] = {}
-        self._renamed_lock = threading.Lock()  # an older reading must not replace a new entry
+        # The lock keeps an outdated reading of the records from replacing a new entry.
+        self._renamed_lock = threading.Lock()
         self._withheld: dict[JobId, str] = {}
-        self._absent: set[Path] = set()  # renamed results that are not there at present
+        # These renamed results are out of reach at present, as their whole folder is missing.
+        self._absent: set[Path] = set()
 
     def failure(self, job: JobId | None = None) -> str:
         """Return why results of a job, or of any job, cannot be delivered; "" if they can."""
@@ -118,7 +128,10 @@ class Delivery(TransferPart):
         return max(failures)[1] if failures else ""
 
     def other_names_notice(self, job: JobId | None = None) -> str:
-        """Tell which results of a job, or of the unfinished and newest jobs, have other names."""
+        """Return a notice about results that got another name because their own was taken.
+
+        Without a `job`, the notice covers the unfinished jobs and the newest job of this machine.
+        """
         own = (one for one in self._jobs.values() if one.checkout.submitting_node == self._node)
         newest_ms = max((one.created_ms for one in own), default=0)
         return " ".join(
@@ -140,12 +153,15 @@ class Delivery(TransferPart):
         )
 
     def lost_folders_notice(self, job: JobId | None = None) -> str:
-        """Tell which folders a job, or all jobs, lost while they were rendered; "" if none."""
+        """Return a notice about output folders that vanished during a render; "" if none did.
+
+        Without a `job`, the notice covers all jobs.
+        """
         return " ".join(
             f"“{folder}” was renamed or deleted after a job had begun, and a new folder with "
             f"that name was made for later results. To get all results, {_how_to_get(one)}."
             for one, folder in self._lost_folders.items()
-            if one in self._jobs and job in (None, one)  # others are deleted
+            if one in self._jobs and job in (None, one)  # Unknown jobs have been deleted.
         )
 
     async def forget_lost_folder(self, job: JobId) -> None:
@@ -172,13 +188,17 @@ class Delivery(TransferPart):
             self._wake_up.set()
 
     def _decide_again(self, jobs: Iterable[JobId]) -> None:
-        """End these jobs' rounds: a file on its way to a slow folder may no longer belong there."""
+        """Cancel the running deliveries of these jobs, and schedule a new check.
+
+        After a merge or a cancellation, a file on its way to a slow folder may no longer belong
+        there.
+        """
         for job in jobs:
             self._rounds[job].cancel()
         self.check_soon()
 
     def check_soon(self) -> None:
-        """Look for results again, as a machine or a part of the farm is back."""
+        """Look for undelivered results soon, because a machine or a part of the farm is back."""
         self._backoffs = {task: one for task, one in self._backoffs.items() if one.problem}
         self._check_all_at_s = min(self._check_all_at_s, clock.steady_s() + CHECK_SOON_S)
         self._wake_up.set()
@@ -195,7 +215,7 @@ class Delivery(TransferPart):
                 self._wake_up.clear()
 
     async def deliver(self) -> None:
-        """Deliver all that can be delivered now."""
+        """Deliver all results that can be delivered now, and wait until that is done."""
         await self._check_all()
         async with asyncio.TaskGroup() as rounds:
             await self._begin_rounds(rounds)
@@ -206,7 +226,7 @@ class Delivery(TransferPart):
 
     async def _begin_rounds(self, rounds: asyncio.TaskGroup) -> None:
         async def work(job: JobId, tasks: Set[TaskKey], *, is_check: bool) -> None:
-            with self._failures:  # the next check tries again
+            with self._failures:  # After a failure, the next check tries again.
                 await self._round(job, sorted(tasks), is_check=is_check)
 
         def end(job: JobId, _: object) -> None:
@@ -222,11 +242,11 @@ class Delivery(TransferPart):
             self._rounds[job].add_done_callback(partial(end, job))
 
     async def _check_all(self) -> None:
-        """Find the jobs with undelivered results, or with a folder to look into."""
+        """Schedule a round for each job that has undelivered results or a folder to look into."""
         self._checked_s = clock.steady_s()
         self._check_all_at_s = clock.aligned_within_s(CHECK_EVERY_S)
         await self._claim_output_folders()
-        # New notices get into the copies at once, but old ones expire only in the records.
+        # New notices reach the copies in memory at once, but old ones expire only in the database.
         if not self._has_read_notices or self._renamed or self._withheld or self._lost_folders:
             await asyncio.to_thread(self._read_notices)
         seen: set[tuple[TaskKey, int]] = set()
@@ -244,7 +264,11 @@ class Delivery(TransferPart):
             self._due[task.job].add(task)
 
     async def _round(self, job: JobId, tasks: Sequence[TaskKey], *, is_check: bool) -> None:
-        """Deliver results of a job. `is_check`: it has no others; look into its folder, too."""
+        """Deliver the results of some tasks of a job.
+
+        `is_check` means that these are all of the job's undelivered tasks. Then the round also
+        looks into the folder, to update the notices and to delete the frames of a finished video.
+        """
         slots, is_complete = asyncio.Semaphore(AT_ONCE), True
         for at in range(0, len(tasks), PAGE):
             page = await self._files.undelivered_of(tasks[at : at + PAGE])
@@ -254,7 +278,8 @@ class Delivery(TransferPart):
             is_complete &= all((one.task, one.epoch) in self._delivered for one in page)
         if is_check and job in self._jobs:
             await self._check_notices(self._jobs[job])
-        if job in self._videos and not is_check:  # a video's frames go when all is delivered
+        # A video's frames are deleted only after a full check has found everything delivered.
+        if job in self._videos and not is_check:
             self._check_all_at_s = 0.0
         elif job in self._videos and is_complete:
             (folder, beside), records = self._videos[job], self._output_folders.deliveries_of(job)
@@ -264,7 +289,7 @@ class Delivery(TransferPart):
             del self._videos[job]
 
     async def _check_notices(self, job: JobWithFiles) -> None:
-        """Forget a renamed result that is gone, and a lost folder whose results are back."""
+        """Drop a job's notices about a renamed result that is gone, or a folder that is back."""
         with suppress(drives.NotAnswering):
             if path := self._renamed.get(job.job):
                 await drives.run(path.parent, self._check_renamed, job.job, path)
@@ -275,7 +300,8 @@ class Delivery(TransferPart):
     def _check_renamed(self, job: JobId, path: Path) -> None:
         if os.path.lexists(path):
             self._absent.discard(path)
-        elif os.path.lexists(path.parent):  # the artist has dealt with it; no disk is away
+        elif os.path.lexists(path.parent):
+            # The folder is still there, so the artist has dealt with the file.
             self._output_folders.dismiss_renamed(job)
             self._read_notices()
         else:
@@ -309,7 +335,10 @@ class Delivery(TransferPart):
                 self._folders[job.job] = await asyncio.to_thread(claim, job.job)
 
     async def _groups(self, page: Sequence[UndeliveredResults]) -> list[list[UndeliveredResults]]:
-        """Return a job's results to deliver now; together, unless they have failed."""
+        """Return the results to deliver now, in groups that are delivered together.
+
+        A task whose delivery has failed before gets a group of its own.
+        """
         groups, usual = [], []
         probes = self._probes()
         for results in page:
@@ -319,7 +348,7 @@ class Delivery(TransferPart):
             if backoff and clock.steady_s() < backoff.until_s and results.task not in probes:
                 continue
             if self._up().isdisjoint(results.holders) and not await self._is_downloaded(results):
-                continue  # their node may be off for long; do not hold up the others
+                continue  # Their node may be off for long, and must not hold up other results.
             if backoff is None:
                 usual.append(results)
             else:
@@ -327,14 +356,14 @@ class Delivery(TransferPart):
         return groups + [usual[at : at + GROUP_SIZE] for at in range(0, len(usual), GROUP_SIZE)]
 
     def _probes(self) -> set[TaskKey]:
-        """Return one task of each job to try despite its backoff, to see if the disk works."""
+        """Return one failed task of each job to retry early, to see if the disk works again."""
         due_s = clock.steady_s() - FIRST_PAUSE_S
         failed = [(one.failed_s, task) for task, one in self._backoffs.items() if one.problem]
         oldest = {task.job: task for at_s, task in sorted(failed, reverse=True) if at_s <= due_s}
         return set(oldest.values())
 
     def _end_backoffs(self, job: JobId) -> None:
-        """Retry all results of a job, as one of them was delivered after a failure."""
+        """Retry all failed deliveries of a job, because one of them has now succeeded."""
         self._backoffs = {task: one for task, one in self._backoffs.items() if task.job != job}
         self._logged_failure, self._check_all_at_s = "", 0.0
         self._wake_up.set()
@@ -345,7 +374,7 @@ class Delivery(TransferPart):
         try:
             async with slots:
                 await self.deliver_tasks([one.task for one in group], group[0].checkout)
-        except Exception as error:  # one failure must not stop the others
+        except Exception as error:  # One failed delivery must not stop the others.
             if len(group) == 1:
                 self._back_off(group[0], error)
                 return
@@ -362,7 +391,7 @@ class Delivery(TransferPart):
 
     def _back_off(self, results: UndeliveredResults, error: Exception) -> None:
         expected = isinstance(error, (FarmError, OSError))
-        if str(error) != self._logged_failure:  # all results fail alike
+        if str(error) != self._logged_failure:  # Many results fail alike, so log it only once.
             self._logged_failure = str(error)
             why = "no connected machine has them" if isinstance(error, NoSource) else error
             log.info("cannot deliver the results of a task yet: %s", why, exc_info=not expected)
@@ -370,10 +399,14 @@ class Delivery(TransferPart):
         before = self._backoffs.get(results.task)
         length_s = FIRST_PAUSE_S if before is None else min(2 * before.length_s, MAX_PAUSE_S)
         self._backoffs[results.task] = _Backoff(clock.steady_s(), length_s, problem)
-        self._not_downloaded.discard((results.task, results.epoch))  # more blobs may have arrived
+        # More blobs may have arrived during the failed try.
+        self._not_downloaded.discard((results.task, results.epoch))
 
     async def _is_downloaded(self, results: UndeliveredResults) -> bool:
-        """An earlier run may have downloaded results, and stopped before it reported a delivery."""
+        """Return whether this node already has the blobs of a task's results.
+
+        An earlier run of the node may have downloaded them, and stopped before the delivery.
+        """
         key = (results.task, results.epoch)
         if key in self._not_downloaded:
             return False
@@ -407,7 +440,11 @@ class Delivery(TransferPart):
             await in_folder(self.deliver_files, job, folder, disk, page, earlier, rule)
 
     async def _download(self, files: Sequence[OutputFile]) -> None:
-        """A hold keeps all blobs that anybody uses meanwhile, so it must not wait for a folder."""
+        """Download the missing blobs of these results, after making room for them.
+
+        While `keep_incoming` is open, no blob that the node uses can be deleted. So this method
+        must not wait for an output folder, which may hang.
+        """
         async with self._downloads:
             with self._disk_cache.keep_incoming():
                 blobs = [file.blob for file in files]
@@ -416,7 +453,8 @@ class Delivery(TransferPart):
                 await self._disk_cache.make_room(size, may_exceed_share=True)
                 needed = missing & {file.blob for file in files if not is_range_file(file.path)}
                 await self._downloader.fetch(needed, idle_timeout_s=IDLE_TIMEOUT_S)
-                # Of ranges, this is only a second copy; `ResultRecovery` tries again.
+                # The ranges of a split image are not delivered, so their download is only a second
+                # copy. If it fails, `ResultRecovery` tries again.
                 await self._downloader.fetch_available(
                     missing - needed, idle_timeout_s=IDLE_TIMEOUT_S
                 )
@@ -424,13 +462,17 @@ class Delivery(TransferPart):
     def _look_at(
         self, job: JobId, folder: Path, disk: Path | None, files: Sequence[OutputFile]
     ) -> tuple[list[str], bool]:
-        """Return the paths with unrecorded files, and whether this node has all blobs."""
+        """Look into the output folder before a delivery.
+
+        Return the paths where a file is in the way that this node has not recorded for the job,
+        and whether this node has the blobs of all `files`.
+        """
         output_folder.require_mounted(folder, disk)
         unrecorded = [file.path for file in files if self._is_unrecorded(job, folder, file.path)]
         return unrecorded, not self._blobs.missing(file.blob for file in files)
 
     def folder_for(self, job: JobId, checkout: Checkout) -> tuple[Path, Path | None]:
-        """Return the folder and its mount point. Blocks. Raises `Refused`."""
+        """Return a job's output folder and its mount point. Blocks. Raises `Refused`."""
         if (folder := self._output_folders.claim_folder(checkout.folder_id, job)) is None:
             raise Refused(
                 "This machine does not know the job's output folder.",
@@ -440,7 +482,10 @@ class Delivery(TransferPart):
         return folder, self._output_folders.mount_point(checkout.folder_id)
 
     def _is_unrecorded(self, job: JobId, folder: Path, path: str) -> bool:
-        """Return whether a file is there that this node has probably not delivered for a job."""
+        """Return whether a path holds a file that this node has probably not delivered for a job.
+
+        Only the sizes are compared, so no file has to be read.
+        """
         drives.progress()
         path = delivered_path(path, self._platform)
         try:
@@ -459,7 +504,11 @@ class Delivery(TransferPart):
         earlier: Mapping[str, Set[Blob]],
         rule: IfTaken,
     ) -> list[output_folder.DeliveredFile]:
-        """Deliver results whose blobs are here. Blocks; it belongs in `drives.run`."""
+        """Write results into the output folder, from blobs that this node already has.
+
+        `earlier` has, for each path, all contents that the job has ever made there. `rule` says
+        what happens if a name is taken. The call blocks, so it belongs in `drives.run`.
+        """
         files = [file for file in files if not is_range_file(file.path)]
         taken = {
             one.path for one in files if rule is IfTaken.WITHHOLD and self._is_taken(folder, one)
@@ -494,15 +543,16 @@ class Delivery(TransferPart):
         records = self._output_folders.deliveries_of(job)
         lost = output_folder.find_lost_folder(folder, file.path, records, self._platform)
         if lost and self._lost_folders.get(job) in lost.parents:
-            lost = None  # it has gone with that one
+            lost = None  # The folder vanished with its parent, which is already reported.
         if lost and not lost.name.endswith(VIDEO_FRAMES):
-            output_folder.require_mounted(folder, disk)  # otherwise it comes back with its disk
+            # The folder of an unmounted disk is not lost, as it comes back with the disk.
+            output_folder.require_mounted(folder, disk)
             log.warning("“%s” was renamed or deleted before all results were there", lost)
-            # Other jobs find the new folder there, and would say nothing.
+            # Record the loss for all unfinished jobs. They will find a new folder, and not notice.
             unfinished = {one.job for one in self._jobs.values() if not one.ended}
             self._output_folders.lose_folder(lost, unfinished | {job})
             self._lost_folders = self._output_folders.lost_folders()
-            self._check_all_at_s = 0.0  # all its results may be rendered again
+            self._check_all_at_s = 0.0  # Check at once, as results may have to be rendered again.
         with self._new_path_lock:
             path_lock = self._path_locks.setdefault(str(folder / file.path).lower(), Lock())
         with path_lock:
@@ -519,7 +569,8 @@ class Delivery(TransferPart):
         own_name = delivered_path(file.path, self._platform)
         if (name := delivered.path.relative_to(folder).as_posix()) != own_name:
             records.add_other_name(folder, own_name, name, is_news=delivered.is_renamed)
-        elif earlier is not None:  # its name was taken before
+        elif earlier is not None:
+            # The result has its own name now, so delete its copies that had to take other names.
             for other in self._output_folders.delivered_as(folder, name).keys() - {name}:
                 output_folder.delete_if_unchanged(folder, other, records)
         if delivered.backup:
@@ -535,7 +586,10 @@ class Delivery(TransferPart):
         return delivered
 
     def _learn_picture(self, folder: Path, file: OutputFile) -> None:
-        """Record the picture under a retouch, if an older version has delivered that picture."""
+        """Record which rendered picture a person's retouch has replaced, if that is not known yet.
+
+        Older versions of this program have delivered pictures without such a record.
+        """
         name = delivered_path(file.path, self._platform)
         path, contents = folder / name, self._output_folders.contents
         if not is_image(name) or not os.path.lexists(path) or has_output_mark(str(path)):
@@ -563,9 +617,10 @@ class Delivery(TransferPart):
         return await asyncio.to_thread(find, here)
 
     def _is_superseded(self, job: JobId, later: JobWithFiles, file: OutputFile) -> bool:
-        """Return whether a job ranks below another one, or is deleted.
+        """Return whether `job` must give up its place to a file of the `later` job.
 
-        The preview videos of unrelated scenes may have one name, which nobody has chosen.
+        That is so if `job` ranks lower or is deleted. The preview videos of unrelated scenes are an
+        exception, because they may share a name that nobody has chosen.
         """
         if (known := self._jobs.get(job)) is None:
             return True
@@ -573,9 +628,12 @@ class Delivery(TransferPart):
         return self.rank(known) < self.rank(later) and not (is_unrelated and is_video(file.path))
 
     def ranks_above(self, job: JobId, other: JobWithFiles) -> bool:
-        """Return whether a job's files stay in place of those of another one. Blocks."""
+        """Return whether the files of `job` take precedence over those of `other`. Blocks."""
         return (known := self._jobs.get(job)) is not None and self.rank(known) > self.rank(other)
 
     def rank(self, job: JobWithFiles) -> int:
-        """Return the job's place among those that replace each other's files. Blocks."""
+        """Return a job's rank among the jobs with the same output files. The highest rank wins.
+
+        The rank is the job's creation time, unless a revert to the job has raised it. Blocks.
+        """
         return max(job.created_ms, self._output_folders.revert_rank_ms(job.job))

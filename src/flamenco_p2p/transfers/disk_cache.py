@@ -1,12 +1,13 @@
-"""Keep this node's files of jobs within their share of the disk.
+"""Keep the job files on this node within their share of the disk.
 
 If space is needed, raw passes are deleted first, then idle work folders, then unneeded blobs,
 longest unused first. Then come files that enough other nodes have, once the farm knows that this
-node gives them up. Needed files (`retention`) stay: a node without space for a task's files does
-not take the task.
+node gives them up. The files that `retention` finds to be needed always stay. A node without space
+for a task's files does not take the task.
 
-A need is urgent if a task or a person waits for it. Then recently used files and second copies go,
-too. Replicas and downloads in advance are not urgent, or they would displace each other in turns.
+A need for space is *urgent* if a task or a person waits for it. Then recently used files and second
+copies are deleted, too. Replicas and downloads in advance are not urgent, or they would displace
+each other in turns.
 """
 
 from __future__ import annotations
@@ -42,24 +43,26 @@ from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, Holdings, ren
 log = logging.getLogger(__name__)
 
 CHECK_EVERY_S: Final = 60.0
-COUNT_S: Final = 600.0  # counting a million files takes long
-RECENT_S: Final = 600.0  # a task may begin again in the same folders
-KNOWN_AFTER_S: Final = 60.0  # until this node's copy of the farm's data names new results
+COUNT_S: Final = 600.0  # The blobs are counted rarely, as a million files take long.
+RECENT_S: Final = 600.0  # Partial downloads stay this long, as their task may begin again.
+KNOWN_AFTER_S: Final = 60.0  # By then, this node's copy of the farm's tables names a new result.
 RETENTION_CACHE_S: Final = 5.0
-CLEANUP_RETRY_S: Final = 60.0  # a failed cleanup would soon fail again
-URGENT_RETRY_S: Final = 1.0  # a thousand results may fail alike
-LEFTOVER_AGE_S: Final = 3600.0  # attempts and transfers may continue after a restart
-RAW_PASSES_PERCENT: Final = 2  # of the share; older passes leave this much to the next task's
+CLEANUP_RETRY_S: Final = 60.0  # A cleanup that has failed would fail again within this time.
+URGENT_RETRY_S: Final = 1.0  # Without a pause, a thousand results could each start a cleanup.
+LEFTOVER_AGE_S: Final = 3600.0  # Leftovers stay, as attempts and transfers may still continue.
+# Old raw passes are deleted until this much of the share is free for those of the next task.
+RAW_PASSES_PERCENT: Final = 2
 
 PAUSE_S: Final = 1.0
 SYNC_WITHIN_S: Final = 5.0
-GATHER_S: Final = 0.1  # between two reports, as each one is a decision
+GATHER_S: Final = 0.1  # Reports are gathered this long, as each message causes a decision.
 
 
 class DiskShareFull(files.StorageUnfit):
-    """Files do not fit on this node. `spare_bytes`: how much would fit after a cleanup.
+    """The files of a job do not fit into this node's share of the disk.
 
-    `may_pass`: they may fit once the present tasks and transfers have ended.
+    `spare_bytes` is how much would fit after a cleanup. `may_pass` means that the files may fit
+    once the present tasks and transfers have ended.
     """
 
     cause = files.ReturnCause.NO_DISK_SPACE
@@ -90,10 +93,10 @@ class _CachedBlob(NamedTuple):
 
 
 class _Room(NamedTuple):
-    """How much fits after a cleanup; and how much at most if no blob were in use."""
+    """How many more bytes fit on this node, as a cleanup has found out."""
 
     now_bytes: int
-    later_bytes: int
+    later_bytes: int  # At most this much will fit once no task or transfer uses any blob.
 
 
 @dataclass(eq=False)
@@ -106,18 +109,21 @@ class DiskCache:
     _reporter: LocationReporter
     _downloader: Downloader
     _percent: Callable[[], int]
-    _checkouts: Path  # Shaman's, which use blobs, too
+    _checkouts: Path  # This folder has Shaman's checkouts, whose blobs must not be deleted.
     raw_passes: RawPassFolder
     _keeps_raw_passes: Callable[[], bool] = lambda: True
 
     def __post_init__(self) -> None:
         self.keep_incoming = self._blobs.holds.hold
-        self._promised: list[Collection[Blob]] = []  # downloads that have got room
+        # Room has been made for the blobs of these running downloads.
+        self._promised: list[Collection[Blob]] = []
         self._promise_lock = asyncio.Lock()
         self._cleanup_lock = asyncio.Lock()
-        self._before_bytes = 0  # stored before this program started
+        # The bytes in use are this number, plus what was stored since the node started.
+        self._before_bytes = 0
         self._counted_s = float("-inf")
-        self._failed_cleanup = float("-inf"), 0  # its time, and the most space it could have made
+        # This is when a cleanup last failed, and the most bytes that it could have made free.
+        self._failed_cleanup = float("-inf"), 0
         self._next_urgent_s = float("-inf")
         self._retention_lock = asyncio.Lock()
         self._retained_jobs: Collection[JobRetention] = ()
@@ -141,12 +147,12 @@ class DiskCache:
         )  # fmt: skip
 
     def _disk(self) -> tuple[int, int]:
-        self._blobs.root.mkdir(parents=True, exist_ok=True)  # it may have been deleted
+        self._blobs.root.mkdir(parents=True, exist_ok=True)  # A person may have deleted it.
         disk = shutil.disk_usage(self._blobs.root)
         return disk.total, disk.free
 
     async def retained_jobs(self) -> Collection[JobRetention]:
-        """Return what is kept for each job. The answer is cached if finding it takes long."""
+        """Return what this node keeps for each job, from a cache if finding it out takes long."""
         async with self._retention_lock:
             start_s = clock.steady_s()
             if start_s >= self._next_retention_check_s:
@@ -179,7 +185,10 @@ class DiskCache:
 
     @asynccontextmanager
     async def room_for(self, missing: Collection[Blob], *, is_urgent: bool) -> AsyncIterator[None]:
-        """Make room for a download, and keep others from counting on it. Raises `DiskShareFull`."""
+        """Make room for a download, and reserve that room until the context ends.
+
+        Raises `DiskShareFull`.
+        """
         size = sum(blob.size for blob in missing)
         if size and set(missing).difference(*self._promised):
             async with self._promise_lock:
@@ -201,11 +210,11 @@ class DiskCache:
         return sum(blob.size for blob in filterfalse(self._blobs.has, set[Blob]().union(*groups)))
 
     async def room_for_raw_passes(self) -> int:
-        """Return how many bytes of new passes fit. They displace only older passes."""
+        """Return how many bytes of new raw passes fit. Only older passes are deleted for them."""
         try:
             share = await self.share()
             if share.available_bytes < (wanted := share.quota_bytes * RAW_PASSES_PERCENT // 100):
-                # With twice as much, not each frame has to look at all files.
+                # Free twice as much as needed, so that not every frame has to scan all files.
                 await asyncio.to_thread(self.raw_passes.free, 2 * wanted - share.available_bytes)
                 share = await self.share()
         except FarmError:
@@ -218,7 +227,7 @@ class DiskCache:
         await self._free_space(now.available_bytes + size + DISK_FULL_BYTES - now.free_bytes)
 
     async def require_free_disk(self, *, tidied: bool = True) -> None:
-        """Raise `DiskFull` if tasks may fail for lack of space. `tidied`: clean up first."""
+        """Raise `DiskFull` if tasks may fail for lack of space. With `tidied`, clean up first."""
         share = await self.share()
         if tidied and share.is_disk_full:
             await self._free_space(0)
@@ -251,7 +260,8 @@ class DiskCache:
     async def _free_space(self, size: int, *, is_urgent: bool = True) -> _Room:
         """Delete files until `size` more bytes fit.
 
-        If that cannot be reached, only delete what exceeds the share: the rest may be needed again.
+        If that goal is out of reach, delete only what exceeds the share, because the other files
+        may be needed again.
         """
         async with self._cleanup_lock:
             if await asyncio.to_thread(self.raw_passes.size_bytes):
@@ -263,7 +273,8 @@ class DiskCache:
             self._counted_s = float("-inf")
             if (spare_bytes := await self.spare_bytes()) >= size:
                 return _Room(spare_bytes, spare_bytes)
-            # A hold may end after the farm's data was read, which then lacks its result or job.
+            # A task or upload may stop holding its blobs after the farm's tables were read, which
+            # then do not name these blobs yet. So keep all held blobs until the cleanup is over.
             with self._blobs.holds.hold(inherits=True):
                 room = await self._evict(size, is_urgent=is_urgent)
                 if room.now_bytes < size and is_urgent and await self._delete_partials():
@@ -306,7 +317,10 @@ class DiskCache:
             self._workspaces.delete_inputs(idle.name)
 
     def _deletable(self, retained: RetainedBlobs, before_s: float) -> tuple[list[_CachedBlob], int]:
-        """Return the blobs that may be deleted, longest unused first, and the size of held ones."""
+        """Return the blobs that may be deleted, and the total size of those that are still in use.
+
+        The blob that has been unused for the longest time comes first.
+        """
         used, blobs, held_bytes = UsedBlobs(set(), set()), [], 0
         with suppress(FileNotFoundError):
             used = find_used_blobs(str(self._checkouts))
@@ -331,12 +345,13 @@ class DiskCache:
             for used_s, blob in left:
                 if blob not in retained and self._blobs.delete(blob, used_s + 1):
                     count, freed = count + 1, freed + blob.size
-                    self._before_bytes -= blob.size  # also if the caller is cancelled
+                    self._before_bytes -= blob.size  # Count here, as the caller may be cancelled.
                 if freed >= missing_bytes:
                     break
             return count, freed
 
-        while (spare_bytes := await self.spare_bytes()) < size:  # other programs write, too
+        # Measure again after each pass, because other programs write to the disk, too.
+        while (spare_bytes := await self.spare_bytes()) < size:
             count, freed = await asyncio.to_thread(delete, size - spare_bytes)
             if not count:
                 break
@@ -344,10 +359,10 @@ class DiskCache:
         return spare_bytes
 
     async def _release_job(self, job: JobId, retained: RetainedBlobs, replicas: int) -> bool:
-        """Give up a job's files if so many other nodes keep them; return whether that is so.
+        """Give up a job's input files if `replicas` other nodes keep them; return whether it did.
 
-        The report comes before the last check. So of two nodes that count on each other, at least
-        the later one learns of the other.
+        This node reports the files as gone before it checks the other nodes for the last time. So
+        if two nodes count on each other, at least the later one learns that the other has given up.
         """
         retention = self.retention
         blobs = await asyncio.to_thread(list, retention.manifest_blobs(retained.manifests[job]))
@@ -368,20 +383,21 @@ class DiskCache:
 
 
 class LocationReporter:
-    """Reports which files this node has, through its own API at `url`, until a manager answers.
+    """Tells the manager which files this node has, and retries until a manager answers.
 
-    Reports are lost when this program ends; `replication` and `delivery` then find the same facts.
+    The reports go through the node's own API at `url`. Queued reports are lost when the node stops,
+    but `replication` and `delivery` find the same facts again.
     """
 
     def __init__(self, node: NodeId, url: Callable[[], str]) -> None:
         self._node = node
         self._url = url
-        self._farm: FarmClient | None = None  # stays open while this runs
+        self._farm: FarmClient | None = None  # The client stays open while `run` runs.
         self._pending: dict[tuple[bytes, int], FileLocation] = {}
         self._wake_up = asyncio.Event()
         self._in_order = asyncio.Lock()
         self.missed_waits: Callable[[], int] = int
-        """How often this node has answered a request before its own tables had the change."""
+        """Counts the requests that this node has answered before its own tables had the change."""
 
     def report(self, location: FileLocation) -> None:
         self._pending[location.job, location.task] = location
@@ -403,12 +419,12 @@ class LocationReporter:
             async with asyncio.timeout(SYNC_WITHIN_S):
                 await self.send_pending()
                 missed = self.missed_waits()
-                await self.report_now([])  # the answer waits until it is applied here
+                await self.report_now([])  # The answer waits until this node has caught up.
                 return self.missed_waits() == missed
         return False
 
     async def run(self) -> None:
-        await self._wake_up.wait()  # by then, the node has its address
+        await self._wake_up.wait()  # The node knows its own address by the first report.
         try:
             async with FarmClient(self._url()) as self._farm:
                 while await self._wake_up.wait():
@@ -428,5 +444,5 @@ class LocationReporter:
                 await asyncio.sleep(PAUSE_S)
                 continue
             for key, location in page:
-                if self._pending.get(key) is location:  # not replaced by a newer report
+                if self._pending.get(key) is location:  # A newer report must stay queued.
                     del self._pending[key]

@@ -1,8 +1,8 @@
 """Download blobs from other nodes.
 
-Several downloads run at once. Each node has its own order, so that nodes that need the same files
-fetch different ones first and then pass them on to each other. If a connection breaks, another node
-continues. A blob gets its name only after its digest is verified.
+Several downloads run at once. Each node downloads in its own order, so that nodes that need the
+same files fetch different ones first and then pass them on to each other. If a connection breaks,
+the download continues from another node. A blob gets its name only after its digest is verified.
 """
 
 from __future__ import annotations
@@ -37,7 +37,8 @@ log = logging.getLogger(__name__)
 AT_ONCE: Final = 6
 MIN_BUNDLED_FILES: Final = 8
 IDLE_TIMEOUT_S: Final = 60.0
-STRANDED_TIMEOUT_S: Final = 5.0  # a worker has other tasks to do
+# A download gives up this early if all nodes with the files are off, as the worker has other tasks.
+STRANDED_TIMEOUT_S: Final = 5.0
 BUSY: Final = 503
 
 BUNDLES_AT_ONCE: Final = 4
@@ -46,7 +47,9 @@ FILES_PER_WRITE: Final = 32
 Content = tuple[Blob, bytes]
 
 PARTS_AT_ONCE: Final = 4
-WINDOW: Final = 64  # parts; at most a gigabyte, much of it still in the system's cache
+# A download chooses among this many of the next missing parts. They are at most a gigabyte, so much
+# of it is still in the system's cache when the digest is computed.
+WINDOW: Final = 64
 RETRY_S: Final = 0.25
 
 
@@ -61,8 +64,8 @@ class DownloadContext(NamedTuple):
 class Downloader:
     _node: NodeId
     blobs: BlobStore
-    _peers: PeerBlobs  # must be open
-    _members: Callable[[], Sequence[Peer]]  # connected now
+    _peers: PeerBlobs  # The owner must have opened this client.
+    _members: Callable[[], Sequence[Peer]]  # Returns the other nodes that are connected now.
 
     def __post_init__(self) -> None:
         self.slots = asyncio.Semaphore(AT_ONCE)
@@ -82,9 +85,10 @@ class Downloader:
     ) -> None:
         """Download the blobs that are missing here.
 
-        `idle_timeout_s`: how long to look for sources while nothing arrives; only briefly while
-        `is_stranded` says that their holders are off. Raises `NoSource`, `StorageFull`,
-        `StorageError`.
+        The download looks for sources until nothing has arrived for `idle_timeout_s`. It gives up
+        sooner while `is_stranded` says that the nodes with the blobs are off.
+
+        Raises `NoSource`, `StorageFull`, `StorageError`.
         """
         missing = await asyncio.to_thread(self._missing, wanted)
         with self.incoming.expect(missing), single_error():
@@ -107,7 +111,7 @@ class Downloader:
         *,
         idle_timeout_s: float,
     ) -> None:
-        """Do what `fetch` does for a few blobs, but leave out those without a source."""
+        """Download a few blobs as `fetch` does, but skip each blob that no node offers."""
 
         async def fetch(blob: Blob) -> None:
             with suppress(NoSource):
@@ -119,7 +123,11 @@ class Downloader:
                     group.create_task(fetch(blob))
 
     async def unavailable(self, blobs: Sequence[Blob], *, if_silent: bool = False) -> set[Blob]:
-        """Return the blobs that no connected node has. `if_silent`: also if some do not answer."""
+        """Return the blobs that no other connected node has.
+
+        If a node does not answer, it might have the blobs, so they are not returned. With
+        `if_silent`, such a node counts as not having them.
+        """
         nowhere = set()
         for start in range(0, len(blobs), MAX_ASKED):
             asked = blobs[start : start + MAX_ASKED]
@@ -130,7 +138,7 @@ class Downloader:
         return nowhere
 
     async def nodes_with_all(self, blobs: Sequence[Blob], nodes: set[NodeId]) -> set[NodeId]:
-        """Return those of some nodes that say now that they have all these blobs."""
+        """Ask which of `nodes` have all of these blobs completely, and return those nodes."""
         for start in range(0, len(blobs), MAX_ASKED):
             await self.locations.query(asked := blobs[start : start + MAX_ASKED])
             for blob in asked:
@@ -147,11 +155,12 @@ class Downloader:
     def _missing(self, wanted: Iterable[Blob]) -> list[Blob]:
         return sorted(self.blobs.missing(wanted), key=self._download_order)
 
-    def _download_order(self, blob: Blob) -> bytes:  # differs on each node
+    def _download_order(self, blob: Blob) -> bytes:
+        """Return a sort key that gives each node its own order of downloads."""
         return hashlib.blake2b(blob.sha.encode(), key=self._node, digest_size=8).digest()
 
     async def _fetch_bundles(self, bundles: Iterator[list[Blob]], count: ProgressCallback) -> None:
-        """Download many small blobs in each request. Those that fail are fetched singly later."""
+        """Download small blobs, many in each request. A blob that fails is fetched singly later."""
         for bundle in bundles:
             await self.locations.query(bundle)
             by_source: dict[Peer, list[Blob]] = defaultdict(list)
@@ -195,11 +204,13 @@ class Downloader:
                 if (finished := self._in_progress.get(blob)) is None:
                     await self._download(blob, context)
                     break
-                await finished.wait()  # another task downloads it, and may be cancelled
+                # Another task is downloading the blob. It may be cancelled, so check again after.
+                await finished.wait()
 
     async def _download(self, blob: Blob, context: DownloadContext) -> None:
         finished = self._in_progress[blob] = asyncio.Event()
-        self.incoming.set_left(blob, blob.size)  # a cancelled download leaves nothing
+        # Count the whole blob again, since a cancelled download may have counted it down.
+        self.incoming.set_left(blob, blob.size)
         try:
             partial = self.partials[blob] = await self._begin(blob)
             try:
@@ -216,7 +227,7 @@ class Downloader:
             self.locations.forget(blob)
 
     async def _begin(self, blob: Blob) -> PartialBlob:
-        """Create the partial file. If cancelled meanwhile, release its reserved space."""
+        """Create the partial file for a download. A cancellation releases its reserved space."""
         begin = as_storage_errors(self.blobs.root)(PartialBlob)
         creation = asyncio.get_running_loop().run_in_executor(None, begin, self.blobs.staging, blob)
         try:
@@ -227,7 +238,11 @@ class Downloader:
             raise
 
     async def read_part(self, source: Peer, blob: Blob, start: int, stop: int, take: Take) -> None:
-        """Read a range of a blob from a node, or a part of it. Raises only what `take` raises."""
+        """Download a byte range of a blob from a node, and pass each piece to `take`.
+
+        If the node fails, the call returns early and the node is avoided for a while. Only the
+        errors of `take` are raised.
+        """
         with self.locations.count_request(source):
             try:
                 await self._peers.read(source.url, blob, start, stop, take)
@@ -269,11 +284,12 @@ async def _split(pieces: AsyncIterable[bytes], blobs: Sequence[Blob]) -> AsyncGe
 
 
 class _BlobDownload:
-    """Downloads a blob in parts, from several nodes, which pass on parts before they have all.
+    """Downloads one blob in parts from several nodes, even from nodes that have only some parts.
 
     Rare parts come first, within a moving window, so that the digest can be computed meanwhile.
-    Only the whole blob has one. If it is wrong, everything is fetched again from one node that has
-    the whole blob; the comparison shows which node sent wrong bytes.
+    The parts have no digests of their own. If the blob's digest is wrong, everything is fetched
+    again from one node that has the whole blob. Comparing both downloads shows which node sent
+    wrong bytes.
     """
 
     def __init__(
@@ -288,7 +304,8 @@ class _BlobDownload:
         self._last_progress_s = clock.steady_s()
         self._arrived = asyncio.Event()
         self._senders: dict[int, Peer] = {}
-        # During the second download: its source, the first senders, and those whose bytes differ.
+        # After a wrong digest, the second download comes only from the trusted sender. The suspects
+        # have sent the parts of the first download, and the wrong senders' parts differ from it.
         self._trusted_sender: Peer | None = None
         self._tie_breakers = [random() for _ in partial.present_parts()]  # noqa: S311 -- so that nodes differ
         self._suspects: dict[int, Peer] = {}

@@ -22,7 +22,8 @@ log = logging.getLogger(__name__)
 ASK_WITHIN_S: Final = 2.0
 FRESH_S: Final = 1.0
 FRESH_AFTER_FAILURE_S: Final = 0.2
-ASKING_SHARE: Final = 0.04  # of a node's time at most: on a busy farm answers are reused longer
+# Asking takes at most this fraction of a node's time, so a busy farm reuses answers for longer.
+ASKING_SHARE: Final = 0.04
 MAX_PER_PEER: Final = 3
 BUSY_BACKOFF_S: Final = 0.3
 FAILURE_BACKOFF_S: Final = 3.0
@@ -32,7 +33,7 @@ RATE_WINDOW_S: Final = 10.0
 
 
 class Peer(NamedTuple):
-    """A connected member of the farm other than this node. `url`: its API."""
+    """Another member of the farm that is connected to this node. `url` is the base of its API."""
 
     id: NodeId
     name: str
@@ -57,16 +58,19 @@ class _Answers(NamedTuple):
 
 
 class FileLocations:
-    """What other nodes have, for all downloads on this node. `members`: who is connected now."""
+    """Knows which blobs the other nodes have, and chooses the sources of this node's downloads.
+
+    `members` returns the other nodes that are connected now.
+    """
 
     def __init__(self, peers: PeerBlobs, members: Callable[[], Sequence[Peer]]) -> None:
         self._peers = peers
         self._members = members
         self._known: dict[Blob, _Answers] = {}
         self._busy: Counter[NodeId] = Counter()
-        self._requests: Counter[NodeId] = Counter()  # current requests to each node
-        self._suspended_until_s: dict[NodeId, float] = {}  # when to ask a node again
-        self._busy_peers: set[NodeId] = set()  # suspended only because they are busy
+        self._requests: Counter[NodeId] = Counter()  # This counts the open requests to each node.
+        self._suspended_until_s: dict[NodeId, float] = {}
+        self._busy_peers: set[NodeId] = set()  # These nodes are suspended only for being busy.
         self._query_lock = asyncio.Lock()
         self._wrong_data: set[tuple[NodeId, Blob]] = set()
 
@@ -101,9 +105,9 @@ class FileLocations:
         return all(member.id in answers for member in self._members())
 
     async def refresh(self, blobs: Sequence[Blob], *, after_failure: bool) -> None:
-        """Ask about some blobs, unless the answer for the first one is recent.
+        """Ask the members which of these blobs they have, unless the first blob's answer is recent.
 
-        `after_failure`: none of the nodes that had the blob could send it, so ask again sooner.
+        `after_failure` means that no node could send the blob, so the answer expires sooner.
         """
         async with self._query_lock:
             if (known := self._known.get(blobs[0])) is not None:
@@ -117,7 +121,10 @@ class FileLocations:
         self._wrong_data = {(node, wrong) for node, wrong in self._wrong_data if wrong != blob}
 
     def available_from(self, blob: Blob) -> list[tuple[Peer, AvailableParts]]:
-        """Return which parts of a blob each member has, except those that sent wrong data."""
+        """Return each member that has parts of a blob, with these parts.
+
+        Members that have sent wrong data for the blob are left out.
+        """
         available = self._known[blob].available_from if blob in self._known else {}
         return [
             (member, available[member.id])
@@ -133,7 +140,7 @@ class FileLocations:
         )
 
     def ready_sources(self, blob: Blob) -> list[tuple[Peer, AvailableParts]]:
-        """Return which parts of a blob those members have that can be asked now."""
+        """Return the members that can be asked for a blob now, each with the parts that it has."""
         now_s = clock.steady_s()
         return [
             (member, available)
@@ -143,7 +150,7 @@ class FileLocations:
         ]
 
     def choose_source(self, blob: Blob) -> Peer | None:
-        """Return the member to ask for a whole blob; None if none can be asked now."""
+        """Return the least busy member that has a whole blob; None if no such member is free."""
         return self.least_busy(peer for peer, parts in self.ready_sources(blob) if parts is True)
 
     def least_busy(self, members: Iterable[Peer]) -> Peer | None:
@@ -179,7 +186,11 @@ class FileLocations:
         self._suspended_until_s[member.id] = clock.steady_s() + for_s
 
     def report_wrong_data(self, member: Peer, blob: Blob, *, passed_on: bool = False) -> None:
-        """Suspend a member; if it has only `passed_on` the bytes, avoid it just for this blob."""
+        """Stop asking a member that has sent wrong bytes of a blob.
+
+        With `passed_on`, the member may only have relayed another node's bytes. Then it is avoided
+        for this blob alone, and not suspended.
+        """
         self._wrong_data.add((member.id, blob))
         if not passed_on:
             self._suspend(member, WRONG_DATA_BACKOFF_S)
@@ -190,7 +201,7 @@ class FileLocations:
 
 
 class TransferRate:
-    """Bytes per second, over the last few seconds. `now_s`: of the steady clock."""
+    """Measures bytes per second over the last few seconds. Times are those of the steady clock."""
 
     def __init__(self) -> None:
         self._samples: deque[tuple[float, int]] = deque()
@@ -213,13 +224,13 @@ class TransferRate:
 
 
 class IncomingTraffic:
-    """Everything that this node downloads now. `left_bytes` are still to come."""
+    """Counts the progress of all downloads of this node. `left_bytes` are still to come."""
 
     def __init__(self) -> None:
         self.left_bytes = 0
         self.rate = TransferRate()
         self._left: dict[Blob, int] = {}
-        self._requests = Counter[Blob]()  # several tasks may wait for one download
+        self._requests = Counter[Blob]()  # Several tasks may wait for the download of one blob.
 
     @contextmanager
     def expect(self, blobs: Sequence[Blob]) -> Iterator[None]:
@@ -242,5 +253,5 @@ class IncomingTraffic:
 
     def count(self, blob: Blob, piece: int) -> None:
         self.rate.add(piece, clock.steady_s())
-        if left := self._left.get(blob):  # parts with wrong bytes arrive twice
+        if left := self._left.get(blob):  # Wrong parts arrive twice, so nothing may be left.
             self.set_left(blob, max(0, left - piece))

@@ -1,7 +1,7 @@
-"""Finds the frames for a final video as they are in the output folder, with people's retouches.
+"""Find the frames for a final video as they are in the output folder, with people's retouches.
 
-The machine that makes the video asks when it begins, so the request may come from any node. The
-machine with the folder stores the files as blobs, and records which retouches the video gets.
+The worker that makes the video asks for the frames when it begins, so the request may come from any
+node. The node with the folder stores the files as blobs, and records which retouches the video got.
 """
 
 from __future__ import annotations
@@ -29,15 +29,16 @@ from flamenco_p2p.wire.files.peers import ResultFiles
 
 log = logging.getLogger(__name__)
 
-MAX_FILES: Final = 50  # of one request
-MAX_BYTES: Final = 32 * 1024 * 1024  # a slow drive must read them before the asking node gives up
+MAX_FILES: Final = 50  # One request names at most this many files.
+# A request is this small so that a slow drive can read its files before the asking node gives up.
+MAX_BYTES: Final = 32 * 1024 * 1024
 
 
 class PresentFrames(NamedTuple):
-    """`is_compared`: with the folder; else the files are those that the farm has rendered."""
+    """The frames from which a final video is made."""
 
     files: list[OutputFile]
-    is_compared: bool
+    is_compared: bool  # False if the output folder could not be read, so retouches may be missing.
 
 
 class FolderFrames(TransferPart):
@@ -54,7 +55,7 @@ class FolderFrames(TransferPart):
         """Return a job's results, each with the blob of its retouch if it has one."""
         jobs = await self._files.jobs_with_files()
         checkout = next((one.checkout for one in jobs if one.job == job), None)
-        if checkout is None or checkout.submitting_node is None:  # it has no folder
+        if checkout is None or checkout.submitting_node is None:  # The job has no output folder.
             return PresentFrames([*results], is_compared=True)
         files: list[OutputFile] = []
         try:
@@ -76,7 +77,10 @@ class FolderFrames(TransferPart):
         return (await self._session.call(url, route, format_id(job), body=page)).files
 
     async def store(self, job: JobId, checkout: Checkout, page: ResultFiles) -> list[OutputFile]:
-        """Store results as the folder here has them; return them. Raises `FarmError`, `OSError`."""
+        """Store these results as they now are in this machine's output folder, and return them.
+
+        A retouched result is returned with the blob of its retouch. Raises `FarmError`, `OSError`.
+        """
         folders = self._output_folders
         folder = await asyncio.to_thread(folders.claim_folder, checkout.folder_id, job)
         if folder is None:
@@ -89,7 +93,10 @@ class FolderFrames(TransferPart):
         return found
 
     def _store(self, folder: Path, result: OutputFile) -> OutputFile:
-        """A result stays as it is if its file is gone, or is another job's by now. Blocks."""
+        """Store the file that is at a result's place, and return the result with that file's blob.
+
+        The result is returned unchanged if its file is gone, or is another job's by now. Blocks.
+        """
         own_name = delivered_path(result.path, self._platform)
         delivered = self._output_folders.delivered_as(folder, own_name)
         name = name_in_folder(delivered, result.blob)
@@ -107,7 +114,10 @@ class FolderFrames(TransferPart):
 
 
 def _is_filled(path: Path) -> bool:
-    """Return whether a path is a file with content. A link could lead out of the folder."""
+    """Return whether a path is a regular file with content.
+
+    A symbolic link does not count, because it could lead out of the folder.
+    """
     try:
         status = path.lstat()
     except (FileNotFoundError, NotADirectoryError):

@@ -1,9 +1,9 @@
 """Let idle machines start Blender and copy a job's files while it is still being submitted.
 
 The submitting node offers the stored blobs to each such machine, which downloads them as usual for
-as long as that request stays open. So a head start ends with the storing, a cancellation or a
-crash, and leaves only what `disk_cache` deletes like any unused file. Nothing depends on it: a task
-downloads whatever is missing.
+as long as that request stays open. So a head start ends when all files are stored, or with a
+cancellation or a crash. It leaves only blobs, which `disk_cache` deletes like any unused file.
+Nothing depends on a head start, because a task downloads whatever is missing.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ log = logging.getLogger(__name__)
 
 IDLE_TIMEOUT_S: Final = 5.0
 REPEAT_AFTER_S: Final = 2.0
-HEARTBEAT_S: Final = 0.5  # how soon a download ends that is no longer wanted
+HEARTBEAT_S: Final = 0.5  # A download ends this soon after its offer is withdrawn.
 
 WouldBegin = Callable[[NodeId, ExpectedJob], bool]
 
@@ -45,11 +45,14 @@ class HeadStart:
     _downloader: Downloader
     _disk_cache: DiskCache
     _peers: PeerBlobs
-    _members: Callable[[], Sequence[Peer]]  # connected now
+    _members: Callable[[], Sequence[Peer]]  # Returns the other nodes that are connected now.
     _announcements: asyncio.Queue[tuple[Peer, ExpectedScene]] = field(default_factory=asyncio.Queue)
 
     def announce(self, would_begin: WouldBegin, version: tuple[int, int], need: DeviceNeed) -> None:
-        """Let idle machines start Blender for a scene. `run` sends this, so nobody waits."""
+        """Ask idle machines to start Blender for a scene that is about to be submitted.
+
+        The announcement is only queued for `run` to send, so the caller does not wait.
+        """
         blender = BlenderNeed(major=version[0], minor=version[1])
         job = ExpectedJob(size_bytes=0, blender=blender, device=need)
         idle = (member for member in self._members() if would_begin(member.id, job))
@@ -57,13 +60,13 @@ class HeadStart:
             self._announcements.put_nowait((member, ExpectedScene(version, need)))
 
     async def run(self) -> None:
-        """Send announcements until cancelled. A submission repeats its own; these are left out."""
+        """Send the queued announcements until cancelled, and skip repetitions of a recent one."""
         recent: set[tuple[Peer, ExpectedScene]] = set()
 
         async def send(member: Peer, scene: ExpectedScene) -> None:
             try:
                 await self._peers.announce(member.url, scene)
-            except FarmError as error:  # an announcement only saves time
+            except FarmError as error:  # No harm is done, as an announcement only saves time.
                 log.debug("%s takes no announcement of a scene: %s", member.name, error)
             await asyncio.sleep(REPEAT_AFTER_S)
             recent.remove((member, scene))
@@ -78,7 +81,10 @@ class HeadStart:
     async def offering(
         self, would_begin: WouldBegin, job: ExpectedJob
     ) -> AsyncIterator[Callable[[Sequence[Blob]], None]]:
-        """Yield a function that takes stored blobs; others download them until the context ends."""
+        """Yield a function that offers stored blobs to idle machines.
+
+        These machines download the blobs until the context ends.
+        """
         idle = (member for member in self._members() if would_begin(member.id, job))
         chosen = islice(idle, job.tasks if job.size_bytes >= MIN_BYTES else 0)
         queues = {member: asyncio.Queue[Blob]() for member in chosen}
@@ -91,7 +97,7 @@ class HeadStart:
         async def serve(member: Peer) -> None:
             try:
                 await self._send_offers(member, queues[member], job, would_begin)
-            except FarmError as error:  # also of an older node, which does not know offers
+            except FarmError as error:  # An older node fails here, as it does not know offers.
                 log.debug("%s takes no files in advance: %s", member.name, error)
             finally:
                 del queues[member]
@@ -116,7 +122,9 @@ class HeadStart:
     async def accept(
         self, blobs: Sequence[Blob], job_bytes: int, heartbeat: Callable[[], Awaitable[None]]
     ) -> None:
-        """Download offered blobs of a job of this size, until `heartbeat` raises an error.
+        """Download the blobs that a submitting node offers, until done or until `heartbeat` fails.
+
+        `job_bytes` is the size of all files of the job.
 
         Raises `DiskShareFull` and the errors of `Downloader.fetch`.
         """
@@ -128,7 +136,8 @@ class HeadStart:
 
     async def _download(self, blobs: Sequence[Blob], job_bytes: int) -> None:
         share = await self._disk_cache.share()
-        if job_bytes > share.used_bytes + share.available_bytes:  # not even in an emptied share
+        # The job would not fit even if this node deleted all that it has.
+        if job_bytes > share.used_bytes + share.available_bytes:
             raise DiskShareFull(job_bytes, share.available_bytes)
         with self._disk_cache.keep_incoming():
             missing = await asyncio.to_thread(list, filterfalse(self._blobs.touch, set(blobs)))

@@ -52,10 +52,11 @@ T = TypeVar("T")
 FIRST_REPORT_S: Final = 2.0
 RANGE_TIMEOUT_S: Final = 5.0
 REPORT_EVERY_S: Final = 20.0
-ROOM_WITHIN_S: Final = 20.0  # then the task is left to other machines
+ROOM_WITHIN_S: Final = 20.0  # After waiting this long for space, the worker returns its task.
 OPEN_TRIES: Final = 5
 SAVES_AT_ONCE: Final = 4
-SMALL_BYTES: Final = 32 * 1024 * 1024  # of all results; below, threads cost more than they save
+# If all results together are smaller than this, saving them in threads costs more than it gains.
+SMALL_BYTES: Final = 32 * 1024 * 1024
 TRIES: Final = 3
 
 
@@ -64,22 +65,25 @@ class IncompleteOutput(Refused):
 
 
 class TaskInputs(NamedTuple):
-    """The files of a task. `is_shared`: the job's other tasks have the same ones."""
+    """The input files of a task, as a manifest lists them."""
 
     manifest: Blob
-    is_shared: bool
+    is_shared: bool  # True if the job's other tasks have the same input files.
 
 
 class EarlierResults(NamedTuple):
-    """The results that a task uses, by path. The other fields are those of `TaskFolders`."""
+    """The results of other tasks that a task needs, such as the frames of a video."""
 
-    blobs: dict[str, Blob]
-    lost: tuple[str, ...] = ()
-    may_lack_retouches: bool = False
+    blobs: dict[str, Blob]  # The keys are the results' paths.
+    lost: tuple[str, ...] = ()  # No connected machine has the results with these paths.
+    may_lack_retouches: bool = False  # True if the output folder could not be read.
 
 
 class LocalTaskFiles(TransferPart):
-    """Implements `TaskFileProvider`."""
+    """Gives this node's worker the files of its tasks, and stores their results.
+
+    Implements `TaskFileProvider`.
+    """
 
     def __init__(
         self, context: TransferContext, shared_storage: SharedStorage, folder_frames: FolderFrames
@@ -87,16 +91,20 @@ class LocalTaskFiles(TransferPart):
         super().__init__(context)
         self._folder_frames = folder_frames
         self.require_shared = shared_storage.require_shared
-        self._earlier_results: dict[str, dict[str, Blob]] = {}  # by attempt: results of other tasks
-        self._holds: dict[str, ExitStack] = {}  # by attempt: keep its inputs and results
-        self._chunks: dict[str, str] = {}  # by attempt: a name for all that its frames depend on
+        # Each attempt's id maps to the results of other tasks that were put into its folder.
+        self._earlier_results: dict[str, dict[str, Blob]] = {}
+        # Each attempt's id maps to the holds that keep its inputs and results from being deleted.
+        self._holds: dict[str, ExitStack] = {}
+        # Each attempt's id maps to a hash of all that its frames depend on. If it is interrupted,
+        # its frames are kept under that name for the next attempt.
+        self._chunks: dict[str, str] = {}
 
     async def open(self, request: TaskFilesRequest, on_progress: ReportProgress) -> TaskFolders:
         await self._disk_cache.require_free_disk()
         deadline = None
         for _ in range(OPEN_TRIES - 1):
             try:
-                with suppress(InputMissing):  # a file was damaged, or deleted just then
+                with suppress(InputMissing):  # A file was damaged or just deleted, so try again.
                     return await self._open_and_hold(request, on_progress)
             except DiskShareFull as error:
                 if not error.may_pass:
@@ -126,7 +134,10 @@ class LocalTaskFiles(TransferPart):
         return folders
 
     async def _write(self, action: Callable[[], T], sizes: Callable[[], Iterable[int]]) -> T:
-        """Run work that copies files unless the disk can link them; if it is full, make room."""
+        """Run an action that may copy files. If the disk is full, make room and run it again.
+
+        `sizes` returns the sizes of these files. They take no space if the disk can link them.
+        """
         with suppress(StorageFull):
             return await self._blobs.in_thread(action)
         await self._disk_cache.free_disk(await self._blobs.in_thread(lambda: sum(sizes())))
@@ -180,7 +191,8 @@ class LocalTaskFiles(TransferPart):
 
     async def _fetch_inputs(self, request: TaskFilesRequest, on_progress: ReportProgress) -> None:
         manifest = request.manifest
-        if await self._blobs.in_thread(self._has_inputs, manifest):  # as for all but the first task
+        # Only a job's first task on this machine has to download anything.
+        if await self._blobs.in_thread(self._has_inputs, manifest):
             return
         holders = [await self._files.locations(request.task.job)]
         origin = TaskKey(request.task.job, JOB_INPUTS)
@@ -200,7 +212,10 @@ class LocalTaskFiles(TransferPart):
         return self._downloader.stalls.watching(Transfer(task.job, Purpose.TASK), origins)
 
     def _are_off(self, holders: Iterable[Collection[NodeId]]) -> bool:
-        """Return whether all nodes of one of these groups are off."""
+        """Return whether some files are out of reach, because all nodes that have them are off.
+
+        `holders` has one group of nodes for each set of files.
+        """
         return any(nodes and self._up().isdisjoint(nodes) for nodes in holders)
 
     def _has_inputs(self, manifest: Blob) -> bool:
@@ -217,9 +232,12 @@ class LocalTaskFiles(TransferPart):
         *,
         are_ranges: bool = False,
     ) -> None:
-        """Download blobs if there is space. Lost ranges are left out: the task renders them.
+        """Download the missing blobs for a task, make room for them, and report the progress.
 
-        `holders`: for each part of the blobs, the nodes that have it, as far as the farm knows.
+        `holders` lists, for each set of these blobs, the nodes that should have it. With
+        `are_ranges`, the blobs are ranges of a split image. Lost ranges are skipped, because the
+        task renders them again.
+
         Raises `DiskShareFull` and the errors of `Downloader.fetch`.
         """
         missing = await self._blobs.in_thread(self._blobs.missing, blobs)
@@ -231,7 +249,7 @@ class LocalTaskFiles(TransferPart):
             nonlocal received
             received += size
 
-        async def report() -> None:  # a silent worker counts as stalled
+        async def report() -> None:  # Without reports, the worker would count as stalled.
             pause_s = FIRST_REPORT_S
             while True:
                 await asyncio.sleep(pause_s)
@@ -265,7 +283,10 @@ class LocalTaskFiles(TransferPart):
     async def _add_awaited_results(
         self, request: TaskFilesRequest, on_progress: ReportProgress
     ) -> TaskInputs:
-        """Add the results of the job's dependencies to its files, as an ordinary manifest."""
+        """Return a task's input files, with the results of the jobs that its job waits for.
+
+        These results are downloaded, and listed with the job's own files in a new manifest.
+        """
         files, blobs = self._files, self._blobs
         listed = await blobs.in_thread(workspaces.awaited_files, blobs, request.manifest)
         if not listed:
@@ -276,13 +297,14 @@ class LocalTaskFiles(TransferPart):
         holders: set[Holders] = set()
         origins: dict[Blob, TaskKey] = {}
         is_shared = True
-        for job in sorted({one.job for one in listed}):  # the newest last
+        for job in sorted({one.job for one in listed}):  # The newest job comes last, and wins.
             own, dependency = [one for one in listed if one.job == job], dependencies.get(job)
             by_frame, only_newer = dependency is not None and dependency.by_frame, own[0].only_newer
             results = await files.of_jobs_before.read(
                 request.task, job, by_frame=by_frame, only_newer=only_newer
             )
-            if dependency is not None and not results.is_done:  # requeued, or not known here yet
+            # The other job was requeued, or this node has not heard of its completion yet.
+            if dependency is not None and not results.is_done:
                 raise TemporarilyUnavailable(f"The job “{own[0].job_name}” is not completed yet.")
             if only_newer and not results.files:
                 continue
@@ -290,7 +312,8 @@ class LocalTaskFiles(TransferPart):
             holders |= results.holders
             origins |= {one.file.blob: one.task for one in results.files}
             is_shared &= results.is_done and not results.is_part
-            if dependency is not None:  # else somebody has let it continue anyway
+            # There is no dependency any more if a person has let the job continue anyway.
+            if dependency is not None:
                 required += [(one, results.is_part) for one in own]
 
         if not (added or required):
@@ -308,10 +331,11 @@ class LocalTaskFiles(TransferPart):
         return TaskInputs(await blobs.in_thread(combine), is_shared)
 
     async def available_versions(self, results: Sequence[JobResult]) -> list[OutputFile]:
-        """Return the files of results; for those that no node offers, this node's other versions.
+        """Return the files of these results, with a substitute for each file that no node offers.
 
-        If both parts of a split farm have rendered a frame, the machine that counts may be gone.
-        This is only for people: a task would keep the other picture in its result for good.
+        If both parts of a split farm have rendered a frame, the machine whose picture counts may be
+        gone, while this node has the other picture. Such a substitute is only for showing to
+        people. A task must not use it, or the wrong picture would stay in its result for good.
         """
         if not (others := await self._files.other_versions(results)):
             return [one.file for one in results]
@@ -343,7 +367,7 @@ class LocalTaskFiles(TransferPart):
     async def _fetch_present_frames(
         self, task: TaskKey, attempt: str, on_progress: ReportProgress
     ) -> EarlierResults:
-        """Download the frames of a final video. It does not wait for lost ones, but says so."""
+        """Download the frames of a final video. Lost frames are reported, and not waited for."""
         made = {one.file.path: one.file for one in await self._files.dependency_outputs(task)}
         frames = [file for path, file in made.items() if not is_video(path)]
         files, is_compared = await self._folder_frames.present(
@@ -359,7 +383,7 @@ class LocalTaskFiles(TransferPart):
     async def save_outputs(
         self, request: TaskFilesRequest, only: Collection[str] | None = None
     ) -> tuple[OutputFile, ...]:
-        """Store the results of a task durably, or `only` some paths; return them."""
+        """Store a task's results durably, and return them. `only` limits this to some paths."""
         keeping = self._holds.setdefault(request.attempt, ExitStack())
         keeping.enter_context(self._disk_cache.keep_incoming())
 
@@ -375,12 +399,12 @@ class LocalTaskFiles(TransferPart):
         return tuple(saved)
 
     def _save_all(self, outputs: list[tuple[str, str]]) -> list[OutputFile]:
-        if len(outputs) < 2:  # as most tasks have
+        if len(outputs) < 2:  # Most tasks have a single result, which needs no threads.
             return [*map(self._save, outputs)]
         if sum(Path(source).stat().st_size for _, source in outputs) < SMALL_BYTES:
             for output in outputs:
                 _check(*output)
-            with suppress(FileChanged, StorageError):  # one by one, they are tried again
+            with suppress(FileChanged, StorageError):  # After a failure, each file is tried singly.
                 blobs = self._blobs.put_files([source for _, source in outputs])
                 return [OutputFile(one[0], *blob) for one, blob in zip(outputs, blobs, strict=True)]
         with ThreadPoolExecutor(SAVES_AT_ONCE, "results") as threads:
@@ -390,12 +414,17 @@ class LocalTaskFiles(TransferPart):
         path, source = output
         _check(path, source)
         for _ in range(TRIES - 1):
-            with suppress(FileChanged):  # no program writes to it any more; the disk was late
+            # No program writes to the file any more, but some disks show the last change late.
+            with suppress(FileChanged):
                 return OutputFile(path, *self._blobs.put_file(source))
         return OutputFile(path, *self._blobs.put_file(source))
 
     async def close(self, request: TaskFilesRequest, *, is_interrupted: bool = False) -> None:
-        """Delete the folders of an attempt; `disk_cache` deletes those of interrupted chunks."""
+        """Delete the folders of an attempt.
+
+        The frames of an interrupted chunk stay for the next attempt, until `disk_cache` deletes
+        them.
+        """
         self._earlier_results.pop(request.attempt, None)
         chunk = self._chunks.pop(request.attempt, "")
 
@@ -405,7 +434,8 @@ class LocalTaskFiles(TransferPart):
                 self._workspaces.move_outputs(request.attempt, chunk)
             self._workspaces.delete_outputs(request.attempt)
 
-        with self._holds.pop(request.attempt, ExitStack()):  # its folders link to the blobs
+        # The attempt's folders link to the blobs, so the holds end only after they are deleted.
+        with self._holds.pop(request.attempt, ExitStack()):
             await self._blobs.in_thread(leave)
 
 
@@ -413,7 +443,7 @@ def _check(path: str, source: str) -> None:
     """Raise `Refused` if a result cannot be used."""
     validate_file_path(path)
     if not (is_image(path) or is_video(path) or Path(source).stat().st_size):
-        return  # such as the labels of a frame that shows nothing
+        return  # Other files may be empty, such as the labels of a frame that shows nothing.
     if check_image(Path(source)) is ImageState.BROKEN:
         raise IncompleteOutput(
             f"The task's result “{path}” is empty or incomplete.",

@@ -1,9 +1,9 @@
 """Keep second copies of undelivered results and of the input files of active jobs.
 
-If only one reachable node has such files, this node copies them when it is its turn
-(rules/files/placement); if it fails, the next node in the order follows. Besides, this
-module downloads the files of this worker's next jobs in advance, and checks that the files this
-node has reported still exist.
+If only one reachable node has such files, the other nodes take turns to copy them, in the order of
+`rules/files/placement`. If one node fails, the next one follows. This module also downloads the
+files of the worker's next jobs in advance, and checks that the files that this node has reported
+still exist.
 """
 
 from __future__ import annotations
@@ -32,12 +32,12 @@ from flamenco_p2p.transfers.context import TransferContext, TransferPart
 log = logging.getLogger(__name__)
 
 CHECK_EVERY_S: Final = 20.0
-SOON_S: Final = 1.0  # delivery may be done by then
-TURN_S: Final = 20.0  # time for each node in the order
+SOON_S: Final = 1.0  # Replication waits this long, as a delivery may make it unnecessary.
+TURN_S: Final = 20.0  # Each node has this long to make a replica before the next node tries.
 IDLE_TIMEOUT_S: Final = 5.0
 VERIFY_EVERY_S: Final = 600.0
-MERGE_S: Final = 60.0  # from a reconnection until the tables are merged
-JOBS_AHEAD: Final = 2  # the current job and the next one
+MERGE_S: Final = 60.0  # The tables of a split farm are merged within this time of a reconnection.
+JOBS_AHEAD: Final = 2  # Files are fetched in advance for the current job and the next one.
 
 
 _Rank = Callable[[bytes, Collection[NodeId], NodeId | None], int | None]
@@ -70,8 +70,9 @@ class _ReplicaQueue:
 class Replicator(TransferPart):
     """Makes replicas on this node.
 
-    `upcoming` returns the jobs of which this node's worker gets tasks next; `temporary` the nodes
-    that keep no replicas; `outside` those outside the network.
+    `upcoming` returns the jobs of which this node's worker gets tasks next. `temporary` returns the
+    nodes that are soon gone, and so keep no replicas. `outside` returns the nodes outside the local
+    network, which are the last choice for a replica.
     """
 
     def __init__(
@@ -83,7 +84,7 @@ class Replicator(TransferPart):
     ) -> None:
         super().__init__(context)
         self._upcoming = upcoming
-        self._verified: set[FileLocation] = set()  # checked recently
+        self._verified: set[FileLocation] = set()  # These files were checked recently.
         self._last_reset_s = clock.steady_s()
         self._reconnected_s = -math.inf
 
@@ -100,7 +101,7 @@ class Replicator(TransferPart):
         wake_up.set()
 
     def expect_merge(self) -> None:
-        """Note that a machine or a part of the farm is back."""
+        """Look at the results again, as a part of the farm is back and a merge may follow."""
         self._reconnected_s = clock.steady_s()
         self._new_results.set()
 
@@ -126,10 +127,11 @@ class Replicator(TransferPart):
         holders: Collection[NodeId],
         is_here: Callable[[], Awaitable[bool]],
     ) -> None:
-        """Report to the farm if files are missing here, or only here.
+        """Correct the farm's record of whether this node has some files.
 
-        The latter happens when the artist has submitted the same files again, and in a copy of the
-        data folder of a machine that is gone.
+        The files may be missing although this node has reported them. Or they may be here although
+        no reachable node has reported them. That happens when the artist has submitted the same
+        files again, and in a copy of the data folder of a machine that is gone.
         """
         is_reported = self._node in holders
         if not (is_reported or self._up().isdisjoint(holders)) or held in self._verified:
@@ -166,7 +168,10 @@ class Replicator(TransferPart):
                 self._report(FileLocation(job, JOB_INPUTS, 0, ReplicaState.HELD))
 
     async def _withdraw_losing_results(self) -> None:
-        """Both parts of a split farm may have rendered a task; only one result counts now."""
+        """After a merge, report that this node lacks results if its own version has lost.
+
+        Both parts of a split farm may have rendered a task, and only one result counts now.
+        """
         for held in await self._files.held_and_rendered_twice(self._node):
             if not await self._has_results(TaskKey(held.job, held.task)):
                 self._report(structs.replace(held, how=ReplicaState.GONE))
@@ -183,7 +188,7 @@ class Replicator(TransferPart):
                 is_here = partial(self._has_results, results.task)
                 await self._verify(location, results.holders, is_here)
                 if artist_node == self._node:
-                    continue  # `delivery` downloads them
+                    continue  # `delivery` downloads the results of this machine's own jobs.
                 is_my_turn = self._results.is_my_turn(location, results.holders, artist_node)
                 if is_my_turn and await self._copy_results(results):
                     self._report(location)
@@ -192,14 +197,14 @@ class Replicator(TransferPart):
     async def _copy_results(self, results: UndeliveredResults) -> bool:
         made = await self._files.results_of(results.task)
         if any(one.state.completion.kept for one in made):
-            return False  # the earlier version's folder has the second copy
+            return False  # A kept frame has its second copy in the earlier version's folder.
         with self._disk_cache.keep_incoming():
             return await self._copy([one.file.blob for one in made])
 
     async def _copy(self, blobs: Sequence[Blob]) -> bool:
         """Download blobs; return whether it succeeded. If not, the next node takes its turn."""
         try:
-            # The others are marked as used just now, so that they are kept.
+            # `touch` also marks the blobs that are here as just used, so that they are kept.
             missing = await asyncio.to_thread(list, filterfalse(self._blobs.touch, set(blobs)))
             async with self._disk_cache.room_for(missing, is_urgent=False):
                 await self._downloader.fetch(blobs, idle_timeout_s=IDLE_TIMEOUT_S)

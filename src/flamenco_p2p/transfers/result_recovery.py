@@ -26,7 +26,7 @@ from flamenco_p2p.transfers.delivery import CHECK_SOON_S, IDLE_TIMEOUT_S, Delive
 
 log = logging.getLogger(__name__)
 
-RECOVER_EVERY_S: Final = 30.0  # the farm's data may arrive long after the start
+RECOVER_EVERY_S: Final = 30.0  # The check repeats, as the farm's data may arrive late.
 
 
 class ResultRecovery(TransferPart):
@@ -34,14 +34,18 @@ class ResultRecovery(TransferPart):
 
     Results that later tasks need are missing after the data folder was restored from a backup, or
     when an ended job continues after its space was reused. The output folder may be from a backup,
-    too; it lacks withheld results, and after a merge other pictures may count than it has. Results
-    come from that folder or from other nodes, or else they are rendered again.
+    too. It also lacks the results that a canceled job has withheld, and after a merge it may have
+    pictures that no longer count.
+
+    Missing results are taken from the output folder or from other nodes. If neither has them, they
+    are rendered again.
     """
 
     def __init__(self, context: TransferContext, delivery: Delivery) -> None:
         super().__init__(context)
         self._delivery = delivery
-        self._complete: set[JobWithFiles] = set()  # ended jobs that lack nothing, until they change
+        # These ended jobs lack nothing. They are skipped until they change.
+        self._complete: set[JobWithFiles] = set()
         self._wake_up = asyncio.Event()
 
     def on_event(self, event: AttemptsMerged | JobChanged) -> None:
@@ -53,7 +57,8 @@ class ResultRecovery(TransferPart):
                 self.check_soon()
 
     def check_soon(self) -> None:
-        asyncio.get_running_loop().call_later(CHECK_SOON_S, self._wake_up.set)  # more may follow
+        # The delay lets one check cover several events in a row.
+        asyncio.get_running_loop().call_later(CHECK_SOON_S, self._wake_up.set)
 
     async def run(self) -> None:
         await repeat(self.recover, RECOVER_EVERY_S, "looking for missing results", self._wake_up)
@@ -70,7 +75,7 @@ class ResultRecovery(TransferPart):
                 log.info("cannot get delivered results back yet: %s", error)
 
     async def _recover(self, job: JobWithFiles) -> bool:
-        """Return whether nothing is lost."""
+        """Get a job's missing results back; return False if some must be rendered again."""
         claim = self._output_folders.claim_folder
         if (folder := await asyncio.to_thread(claim, job.checkout.folder_id, job.job)) is None:
             return True
@@ -109,10 +114,11 @@ class ResultRecovery(TransferPart):
     async def _take_from_nodes(
         self, job: JobWithFiles, delivered: Sequence[JobResult], vanished: Set[TaskKey]
     ) -> Set[TaskKey]:
-        """Download what is still needed; return the tasks whose results no connected node has.
+        """Download the results that are still needed; return the tasks whose results no node has.
 
-        Artists may delete or move their results, so these only count if later tasks use them.
-        A final video is no such task: it was requested in order to render nothing.
+        Artists may delete or move delivered results. So a missing result is only needed if its
+        task is in `vanished`, or if a later task uses it. A final video does not count as such a
+        task, because asking for one must not cause a render.
         """
         needed = vanished
         if not job.ended:
@@ -157,9 +163,11 @@ class ResultRecovery(TransferPart):
         self, job: JobId, folder: Path, results: Sequence[JobResult],
         others: Iterable[tuple[OutputFile, Blob | None]],
     ) -> set[TaskKey]:  # fmt: skip
-        """Return the tasks with a result that was withheld, or delivered in another version.
+        """Return the tasks with a result that must still be delivered, although it counts as done.
 
-        `others`: results, each with such a version; None: any, as several tasks may have made it.
+        Such a result was withheld, or the job has delivered a different picture in its place.
+        `others` pairs results with the blob of such a picture. None stands for any other picture,
+        as several tasks may have made the same frame.
         """
         due, records = (
             self._output_folders.withheld_paths(job),

@@ -1,9 +1,12 @@
-"""Find out which files this node must keep, and which it may delete once the farm knows.
+"""Find out which files this node must keep, and which it may delete after telling the farm.
 
-It keeps the input files of active jobs that were submitted here or that few other nodes have,
-undelivered results, and the results that active jobs which were submitted here have made or read,
-since later tasks build on them, and uploads whose job does not exist yet. `files/blobs/staging`
-keeps what tasks and transfers use. `disk_cache` does the deleting.
+A node keeps the input files of active jobs that were submitted here, or that too few other nodes
+have. It keeps undelivered results, and uploads whose job does not exist yet. For active jobs that
+were submitted here, it also keeps the results that they have made or read, since later tasks build
+on them.
+
+`files/blobs/staging` protects the blobs that running tasks and transfers use. `disk_cache` does the
+deleting.
 """
 
 from __future__ import annotations
@@ -26,24 +29,28 @@ from flamenco_p2p.rules.files.placement import REPLICAS
 from flamenco_p2p.store.reads.files import FileReads, JobWithFiles
 from flamenco_p2p.wire.files.checkout_manifest import BadManifest
 
-UPLOAD_GRACE_S: Final = 3600.0  # how long uploads outlast a farm without a manager
-CLOCK_TOLERANCE_S: Final = 60.0  # between disks and clocks
+UPLOAD_GRACE_S: Final = 3600.0  # Uploads are kept this long while no manager accepts their job.
+CLOCK_TOLERANCE_S: Final = 60.0  # The times of files may differ this much from the clock.
 
 
 class JobRetention(Struct):
-    """What this node keeps for a job. `is_releasable`: enough other nodes have the files."""
+    """How many bytes this node keeps for one job."""
 
     job: JobId
     inputs_bytes: int = 0
     results_bytes: int = 0
-    is_releasable: bool = False
+    is_releasable: bool = False  # True if enough other nodes have the input files, too.
 
 
 class RetainedBlobs(Struct):
-    """All blobs that this node keeps, as short digests: there may be a million."""
+    """All blobs that this node must keep. There may be a million, so their digests are shortened.
+
+    A *pinned* blob always stays. The blobs of a *releasable* job may be deleted once the job is
+    released, which tells the farm that this node gives them up.
+    """
 
     of_jobs: dict[JobId, JobRetention] = field(default_factory=dict)
-    manifests: dict[JobId, Blob] = field(default_factory=dict)  # of releasable jobs
+    manifests: dict[JobId, Blob] = field(default_factory=dict)  # Only releasable jobs are listed.
     _pinned: set[bytes] = field(default_factory=set)
     _releasable: dict[JobId, set[bytes]] = field(default_factory=dict)
 
@@ -70,7 +77,11 @@ class RetainedBlobs(Struct):
         return _short_digest(blob) in self._pinned
 
     def releasable_jobs(self, blobs: Iterable[Blob]) -> list[JobId]:
-        """Return the jobs that keep some of these blobs until released; second copies last."""
+        """Return the releasable jobs that keep some of these blobs.
+
+        The jobs with enough copies elsewhere come first, and those of which this node has the
+        second copy come last.
+        """
         wanted = set(map(_short_digest, blobs))
         jobs = (job for job, digests in self._releasable.items() if not digests.isdisjoint(wanted))
         return sorted(jobs, key=lambda job: not self.of_jobs[job].is_releasable)
@@ -81,7 +92,7 @@ class RetainedBlobs(Struct):
 
 
 def _short_digest(blob: Blob) -> bytes:
-    return bytes.fromhex(blob.sha[:16])  # one blob in 10^19 is kept by mistake
+    return bytes.fromhex(blob.sha[:16])  # A collision, 1 in 10^19, only keeps a blob longer.
 
 
 def _add(digests: set[bytes], blobs: Iterable[Blob]) -> int:
@@ -97,7 +108,7 @@ class RetentionFinder:
     _node: NodeId
     _files: FileReads
     _blobs: BlobStore
-    _up: Callable[[], Collection[NodeId]]  # the nodes that can be reached now
+    _up: Callable[[], Collection[NodeId]]  # Returns the nodes that can be reached now.
 
     def __post_init__(self) -> None:
         self._started_s = clock.steady_s()
@@ -106,14 +117,15 @@ class RetentionFinder:
         self._finding = asyncio.Lock()
         self._expected_uploads: dict[float, float] = {}
         self.unreported_since_s: Callable[[], float] = lambda: float("inf")
-        """Since when this machine's worker has results of which the farm does not know yet."""
+        """Returns the time since which this node's worker has results that it has not reported."""
 
     def keep_offered(self, blobs: Collection[Blob], for_s: float = 0.0) -> None:
         """Keep blobs of an upload that began `for_s` seconds ago, until its job has them."""
         self._forget_old_offers()
         self._last_offer_s = clock.steady_s()
         self._offered_ms |= dict.fromkeys(blobs, clock.now_ms())
-        if blobs and self._last_offer_s - for_s < self._started_s:  # its first blobs are unknown
+        # If the upload began before this node started, its first blobs are unknown here.
+        if blobs and self._last_offer_s - for_s < self._started_s:
             self.expect_upload(for_s)
 
     def _forget_old_offers(self) -> None:
@@ -121,7 +133,10 @@ class RetentionFinder:
             self._offered_ms.clear()
 
     async def _end_upload(self, job: JobWithFiles) -> None:
-        """Forget the offers that led to a job. The last one is that of its manifest."""
+        """Stop protecting the uploaded blobs of a job, now that the job itself keeps them.
+
+        An upload ends with the manifest, so blobs that were offered later belong to another upload.
+        """
         last_ms = self._offered_ms.get(manifest := job.checkout.manifest)
         if last_ms is None or last_ms > job.created_ms:
             return
@@ -136,7 +151,7 @@ class RetentionFinder:
         self._expected_uploads[round(now_s - for_s, -1)] = now_s + grace_s
 
     def keep_since_s(self) -> float:
-        """Return since when all used blobs must be kept, in seconds since 1970."""
+        """Return a time, in seconds since 1970, such that every blob used since then must stay."""
         now_s = clock.now_ms() / 1000
         self._expected_uploads = {
             since: until for since, until in self._expected_uploads.items() if until > now_s
@@ -144,7 +159,7 @@ class RetentionFinder:
         return min((self.unreported_since_s(), *self._expected_uploads)) - CLOCK_TOLERANCE_S
 
     def manifest_blobs(self, manifest: Blob) -> Iterable[Blob]:
-        """Yield a manifest and the blobs it lists, as far as it can be read. Blocks."""
+        """Yield a manifest's own blob, and the blobs that it lists if it can be read. Blocks."""
         yield manifest
         with suppress(FileNotFoundError, BadManifest):
             for file in manifest_files(self._blobs.path(manifest)):
@@ -156,8 +171,12 @@ class RetentionFinder:
         return (holders.keys() & set(self._up())) - {self._node}
 
     async def find(self, replicas: int = REPLICAS) -> RetainedBlobs:
-        """Return the blobs to keep now. Inputs that `replicas` other nodes have are releasable."""
-        async with self._finding:  # another call may end an upload whose job this one has missed
+        """Return the blobs to keep now.
+
+        A job's input files are releasable if at least `replicas` other nodes have them.
+        """
+        # A concurrent call could end the protection of an upload whose job this call has not seen.
+        async with self._finding:
             retained = RetainedBlobs()
             self._forget_old_offers()
             for job in await self._files.jobs_with_files():
@@ -176,7 +195,7 @@ class RetentionFinder:
             return retained
 
     async def find_of_all_jobs(self) -> RetainedBlobs:
-        """Return the input files and results of all jobs, also of ended ones and in the bin."""
+        """Return the input files and results of all jobs, including ended and deleted jobs."""
         named = RetainedBlobs()
         for job in await self._files.jobs_with_files():
             await asyncio.to_thread(named.pin, self.manifest_blobs(job.checkout.manifest))
@@ -189,8 +208,9 @@ class RetentionFinder:
         manifest, others = job.checkout.manifest, len(await self.other_holders(job.job))
         if not is_submitted_here and self._node not in await self._files.locations(job.job):
             are_here = map(self._blobs.has, self.manifest_blobs(manifest))
+            # If no other node has the files, an unreported copy here is the only one, and stays.
             if others or not await asyncio.to_thread(all, are_here):
-                return  # else this is the only copy, although it is not reported
+                return
         blobs, retention = self.manifest_blobs(manifest), retained.for_job(job.job)
         if not is_submitted_here and others >= replicas:
             retention.is_releasable = others >= REPLICAS
@@ -202,7 +222,10 @@ class RetentionFinder:
         retention.inputs_bytes = await asyncio.to_thread(retained.pin, blobs)
 
     async def _add_delivered(self, job: JobWithFiles, retained: RetainedBlobs) -> None:
-        """Keep delivered results for later tasks. Others do so while the artist's node is away."""
+        """Keep a job's delivered results for its later tasks.
+
+        The submitting node keeps them. Other nodes keep them only while that node is away.
+        """
         if job.checkout.submitting_node == self._node:
             before = await asyncio.to_thread(self._awaited_jobs, job.checkout.manifest)
             for maker in {job.job, *before}:

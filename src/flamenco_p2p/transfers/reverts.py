@@ -1,7 +1,8 @@
 """Go back to a version: deliver a completed job's results again, in place of those of later jobs.
 
 All blobs are fetched before the first file changes. Then the revert is recorded, so that it is
-completed after a crash or a failure. Replaced results are stored first, for the way forward.
+completed after a crash or a failure. The results that it replaces are stored as blobs first, so
+that the artist can return to the later version.
 """
 
 from __future__ import annotations
@@ -40,32 +41,33 @@ RESUME_EVERY_S: Final = 10.0
 
 
 class _Result(NamedTuple):
-    """`name`: its place in the folder, as the disk spells it."""
+    """A result of a job, and what has become of its file in the output folder."""
 
     file: OutputFile
-    name: str
+    name: str  # This is the file's path within the folder, as the disk spells it.
     place: Place
     standing: Standing
 
 
 class Survey(NamedTuple):
-    """What has become of a job's results in its folder.
-
-    `disk`: the folder's mount point. `is_returning`: a revert to the job is unfinished.
-    """
+    """What has become of a job's results in its output folder."""
 
     job: JobWithFiles
     folder: Path
-    disk: Path | None
+    disk: Path | None  # This is the mount point of the folder, if it is known.
     results: list[_Result]
-    is_returning: bool
+    is_returning: bool  # True if a revert to this job has begun and is not complete.
 
     def having(self, *standings: Standing) -> list[_Result]:
         return [one for one in self.results if one.standing in standings]
 
 
 class Reverts(TransferPart):
-    """`on_reverted` tells the records of submissions; it blocks, and may be called again."""
+    """Brings the results of an earlier version back into their output folder.
+
+    `on_reverted` records that the job is now the last version for later submissions. It blocks,
+    and may be called more than once for a revert.
+    """
 
     def __init__(
         self,
@@ -76,11 +78,14 @@ class Reverts(TransferPart):
     ) -> None:
         super().__init__(context)
         self._delivery, self._title, self._on_reverted = delivery, title, on_reverted
-        self._locks: dict[Path, asyncio.Lock] = {}  # by folder, as a drive may hang
+        self._locks: dict[Path, asyncio.Lock] = {}  # A hanging folder must not block other folders.
         self._may_have_unfinished = True
 
     async def survey(self, job_id: JobId) -> Survey:
-        """Look into a job's folder, without reading its files. Raises `FarmError`, `OSError`."""
+        """Find out what has become of a job's results in its folder, without reading the files.
+
+        Raises `FarmError`, `OSError`.
+        """
         jobs = {one.job: one for one in await self._files.jobs_with_files()}
         if (job := jobs.get(job_id)) is None:
             raise Refused("The farm has no files of this job.")
@@ -121,7 +126,7 @@ class Reverts(TransferPart):
     async def revert(self, job_id: JobId) -> Reverted:
         """Bring a job's results back into its folder. Raises `FarmError`, `OSError`."""
         async with self._lock_of((await self.survey(job_id)).folder):
-            survey = await self.survey(job_id)  # another revert may have ended meanwhile
+            survey = await self.survey(job_id)  # Another revert may have changed the folder.
             if obstacle := await self.obstacle(survey):
                 raise obstacle
             await self._fetch(survey)
@@ -157,7 +162,7 @@ class Reverts(TransferPart):
     async def _resume(self, job_id: JobId) -> None:
         async with self._lock_of((await self.survey(job_id)).folder):
             survey = await self.survey(job_id)
-            if not survey.is_returning:  # a click has completed it meanwhile
+            if not survey.is_returning:  # A person has repeated and so completed the revert.
                 return
             if await self._is_overtaken(survey):
                 await asyncio.to_thread(self._output_folders.end_revert, job_id)
@@ -175,7 +180,10 @@ class Reverts(TransferPart):
         return self._locks.setdefault(folder, asyncio.Lock())
 
     async def _results_of(self, job_id: JobId) -> tuple[list[OutputFile], dict[str, set[Blob]]]:
-        """Return the files that a completed job leaves, and what its tasks made at each path."""
+        """Return the files that a completed job leaves in its folder.
+
+        The second value has, for each path, all blobs that the job's tasks have made there.
+        """
         made, newest = defaultdict[str, set[Blob]](set), []
         async for page in self._files.result_pages(job_id):
             for one in page:
@@ -197,7 +205,10 @@ class Reverts(TransferPart):
         return _Result(file, name, place, standing(file.blob, place, own))
 
     def _not_stored(self, blobs: Sequence[Blob]) -> list[Blob]:
-        """Looking must not mark them as used, or an open page would keep them. Blocks."""
+        """Return the blobs that this node lacks. Blocks.
+
+        The other blobs are not marked as used, or an open page would keep them from being deleted.
+        """
         return [blob for blob in {*blobs} if not self._blobs.has(blob)]
 
     async def _fetch(self, survey: Survey) -> None:
@@ -219,7 +230,10 @@ class Reverts(TransferPart):
                 self._blobs.put_file(str(path))
 
     async def _carry_out(self, survey: Survey) -> tuple[int, tuple[str, ...]]:
-        """Return how many files have returned, and the new names of those that made room."""
+        """Replace the files in the folder with the job's results, and record that this is done.
+
+        Return how many files have come back, and the new names of the files that were set aside.
+        """
         job, due = survey.job.job, survey.having(*LOST, Standing.UNSETTLED)
         made = await self._made_by_jobs(survey, {b for one in due for b in one.place.recorded})
         await asyncio.to_thread(self._on_reverted, job)
@@ -229,7 +243,7 @@ class Reverts(TransferPart):
         return done
 
     async def _made_by_jobs(self, survey: Survey, blobs: Set[Blob]) -> set[Blob]:
-        """Return those of some blobs that are results of a job with the same folder."""
+        """Return those `blobs` that are results of any job with the same output folder."""
         made, folder_of = set[Blob](), self._output_folders.folder
         for job in reversed(await self._files.jobs_with_files()):
             if made == blobs:
@@ -242,7 +256,11 @@ class Reverts(TransferPart):
     def _replace(
         self, survey: Survey, due: Sequence[_Result], made: Set[Blob]
     ) -> tuple[int, tuple[str, ...]]:
-        """One file after the other, as a job that is submitted meanwhile keeps its places."""
+        """Put the `due` results in place; return their number and the names of files set aside.
+
+        Each file is checked just before it is replaced, because a job that is submitted meanwhile
+        keeps its own files.
+        """
         job, returned, moved = survey.job, 0, []
         records = self._output_folders.deliveries_of(job.job)
         for result in drives.each(due):
@@ -259,14 +277,14 @@ class Reverts(TransferPart):
         return returned, tuple(one.relative_to(survey.folder).as_posix() for one in moved if one)
 
     def _clear_place(self, survey: Survey, result: _Result, made: Set[Blob]) -> Path | None:
-        """Save the file in a result's place from being lost; return its new name, if it has one."""
+        """Preserve the file that a result will replace; return its new path if it was renamed."""
         folder, target, place = survey.folder, survey.folder / result.name, result.place
         try:
             if not target.is_file() or target.is_symlink():
                 return None
             writer = Writer(self._output_folders.contents, drives.progress)
             if place.recorded and writer.is_retouch(target):
-                return None  # the writer knows whether it stays
+                return None  # The delivery's writer decides whether a retouch stays.
             found = output_folder.content_of(folder, result.name, self._output_folders.contents)
             if makes_room(found, result.file.blob, place, made, overwrites=survey.job.overwrites):
                 return writer.set_aside(target)
@@ -277,7 +295,7 @@ class Reverts(TransferPart):
         return None
 
     async def _left_by_later_jobs(self, survey: Survey) -> tuple[str, ...]:
-        """Return the results of later versions that this one has no file for, such as frames."""
+        """Return the files of later versions that the revert has left, such as extra frames."""
         own = {one.file.path for one in survey.results}
         others = set[str]()
         for job in await self._delivery.jobs_in_its_place(survey.job):
@@ -287,7 +305,11 @@ class Reverts(TransferPart):
         return await drives.run(survey.folder, self._existing, survey.folder, others)
 
     def _existing(self, folder: Path, paths: Set[str]) -> tuple[str, ...]:
-        """Videos come first: a message names only a few, and these may go to a client."""
+        """Return those `paths` that exist in the folder.
+
+        Videos come first, because a message names only a few files, and a leftover video might be
+        sent to a client.
+        """
         names = (delivered_path(path, self._platform) for path in drives.each(paths))
         existing = (name for name in names if os.path.lexists(folder / name))
         return tuple(sorted(existing, key=lambda name: (not is_video(name), name)))

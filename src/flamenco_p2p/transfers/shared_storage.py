@@ -1,7 +1,10 @@
 """Check that a shared folder is usable, and that it is the one that the other machines see.
 
-Machines recognize it by their marks, `.flamenco-p2p/<node id>`, before and after each task. A
-proven mark is remembered for times when this machine is alone. Plain functions block.
+Each machine leaves a random *mark* in the folder, in the file `.flamenco-p2p/<node id>`. Before and
+after each task, a machine recognizes the folder by these marks. A mark that other machines have
+confirmed is remembered for the times when this machine is alone.
+
+The functions outside `SharedStorage` block.
 """
 
 from __future__ import annotations
@@ -63,7 +66,7 @@ class NoNetworkDrive(StorageUnfit):
 
 
 class _Compared(NamedTuple):
-    """The mark in a folder that others saw, and until when this counts."""
+    """This node's mark in a folder that other nodes have confirmed, and when that proof expires."""
 
     mark: str
     until_s: float
@@ -72,11 +75,12 @@ class _Compared(NamedTuple):
 @dataclass(eq=False)
 class SharedStorage:
     _node: NodeId
-    _folders: Callable[[], Mapping[str, str]]  # the shared ones by name, as paths here
-    _peers: Callable[[], Sequence[Peer]]  # connected now
+    # Returns the path on this machine for the name of each shared folder.
+    _folders: Callable[[], Mapping[str, str]]
+    _peers: Callable[[], Sequence[Peer]]  # Returns the other nodes that are connected now.
     _session: PeerSession
     _data_dir: Path
-    _compared: dict[str, _Compared] = field(default_factory=dict)  # by folder
+    _compared: dict[str, _Compared] = field(default_factory=dict)  # The keys are folders' paths.
 
     async def view(self, name: str, asking: NodeId) -> FolderView | None:
         """Return what this machine sees in a shared folder; None if it does not have it."""
@@ -88,7 +92,7 @@ class SharedStorage:
         )
 
     async def require_shared(self, texts: Iterable[str]) -> None:
-        """Raise `StorageUnfit` if one of these paths is not in the folder that others see."""
+        """Raise `StorageUnfit` if `texts` name a shared folder that is not really shared here."""
         texts = list(texts)
         for drive in windows_drives_in(texts) if has_no_login() else ():
             if not await drives.run(drive, os.path.isdir, drive):
@@ -101,13 +105,14 @@ class SharedStorage:
                 raise NotShared(folder)
 
     async def _prove(self, name: str, folder: str) -> bool:
-        """Compare a folder with what the others see; return whether it may be used."""
+        """Compare a folder with what the other nodes see in it; return whether it may be used."""
         folders = self._folders().values()
         own = await drives.run(folder, view_folder, folder, folders, self._node)
         answers = await asyncio.gather(*(self._view_of(peer, name) for peer in self._peers()))
         views = [view for view in answers if view is not None]
         if own is None:
-            return not views  # else programs would create it on this machine's own disk
+            # Other nodes may have the folder. Then programs would create it on the local disk here.
+            return not views
         file = self._data_dir / PROVEN_FILE
         proven = await asyncio.to_thread(read_json, file, dict[str, str]) or {}
         mark = own.marks.get(self._node, "")
@@ -115,7 +120,7 @@ class SharedStorage:
             return proven.get(folder, mark) == mark
         if not is_shared(own, views):
             return False
-        if mark:  # else this machine can only read the folder
+        if mark:  # There is no mark if this machine can only read the folder.
             self._compared[folder] = _Compared(mark, clock.steady_s() + COMPARE_EVERY_S)
             if proven.get(folder) != mark:
                 content = msgspec.json.encode({**proven, folder: mark})
@@ -124,7 +129,7 @@ class SharedStorage:
         return True
 
     async def _view_of(self, peer: Peer, name: str) -> FolderView | None:
-        with suppress(FarmError, TimeoutError):  # silence does not count against this folder
+        with suppress(FarmError, TimeoutError):  # A silent node is no evidence against the folder.
             async with asyncio.timeout(ANSWER_LIMIT_S):
                 return await ask_for_view(self._session, peer.url, name)
         return None
@@ -134,7 +139,7 @@ def why_unusable(path: str) -> str:
     """Return why jobs cannot be stored in a folder, as a sentence; "" if they can. Blocks."""
     folder = Path(path)
     try:
-        if not stat.S_ISDIR(folder.stat().st_mode):  # `is_dir` would hide why it fails
+        if not stat.S_ISDIR(folder.stat().st_mode):  # `is_dir` would hide the reason for a failure.
             return "This is not a folder."
         if real_path(folder).is_relative_to(PROGRAM_FOLDER):
             return "The program itself is in this folder. Choose another one."
@@ -163,9 +168,10 @@ def own_mark(folder: str, node: NodeId) -> str:
 def view_folder(
     folder: str, shared_folders: Iterable[str], node: NodeId, asking: NodeId | None = None
 ) -> FolderView | None:
-    """Return what is in a shared folder, and leave a mark if possible; None if there is no folder.
+    """Return the marks in a shared folder, after leaving this node's own mark there if possible.
 
-    `asking`: a node whose mark is looked for by name, as network drives list new files later.
+    The result is None if the folder is missing. The mark of the `asking` node is looked for by its
+    name, because network drives list new files late.
     """
     try:
         disk = Path(folder).stat().st_dev
@@ -173,7 +179,7 @@ def view_folder(
         drives.progress(folder)
         if not own_mark(folder, node):
             mark = secrets.token_hex(16).encode()
-            with suppress(OSError):  # the folder may be read-only here
+            with suppress(OSError):  # The folder may be read-only on this machine.
                 write_atomically(Path(folder, MARKS, format_id(node)), mark)
         marks = {one: own_mark(folder, one) for one in _marked_by(folder) | {asking or node}}
     except OSError:

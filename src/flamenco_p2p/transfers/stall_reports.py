@@ -25,9 +25,10 @@ SEND_WITHIN_S: Final = 3.0
 
 
 class StallReporter(TransferPart):
-    """Reports to the manager through this node's own API at `url`.
+    """Reports this node's stalled downloads to the manager, through the node's own API at `url`.
 
-    It also `publish`es each report here, as the manager may be too old for it, or out of reach.
+    Each report is also published on this node, as the manager may be too old for it, or out of
+    reach.
     """
 
     def __init__(self, context: TransferContext, url: Callable[[], str]) -> None:

@@ -11,7 +11,7 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.stalls import Purpose
 
-STALLED_AFTER_S: Final = 12.0  # enough for two more tries, and for a node to call back
+STALLED_AFTER_S: Final = 12.0  # This leaves time for two more tries, and for a call back.
 
 
 class Transfer(NamedTuple):
@@ -38,7 +38,7 @@ class StallDetector:
 
     @contextmanager
     def watching(self, transfer: Transfer, origins: Mapping[Blob, TaskKey]) -> Iterator[None]:
-        """Count failures of these blobs for a transfer, whichever part downloads them."""
+        """Count failed downloads of these blobs against a transfer, whoever has started them."""
         self._waiting.append((transfer, origins))
         try:
             yield
@@ -46,14 +46,17 @@ class StallDetector:
             self._waiting.remove((transfer, origins))
 
     def note_failure(self, blob: Blob, since_s: float) -> None:
-        """Note that no node has sent a blob since then, nor was too busy to send it."""
+        """Note that no node has sent a blob since `since_s`, and that busy nodes are not why."""
         for transfer, origins in self._waiting:
             if blob in origins:
                 failures = self._failures.setdefault(transfer, {})
                 failures.setdefault(blob, _Failure(origins[blob], since_s))
 
     def note_progress(self, blob: Blob) -> None:
-        """End the stalls that involve a blob; their other blobs may only wait for their turn."""
+        """End the stall of each transfer that was waiting for a blob, as bytes of it have arrived.
+
+        The transfer's other blobs may only be waiting for their turn.
+        """
         for transfer, failures in list(self._failures.items()):
             if blob in failures:
                 self.forget(transfer)

@@ -48,31 +48,35 @@ from flamenco_p2p.transfers.uploads import Uploads
 
 log = logging.getLogger(__name__)
 
-FIRST_AFTER_S: Final = 600.0  # by then the farm's data has arrived, and the clock is set
+# The first cleanup waits until the farm's data has arrived, and the system's clock is set.
+FIRST_AFTER_S: Final = 600.0
 DAY_S: Final = 86_400.0
 KEEP_UNUSED_S: Final = 31 * DAY_S
-KEEP_RAW_PASSES_S: Final = 14 * DAY_S  # since their last use
+KEEP_RAW_PASSES_S: Final = 14 * DAY_S  # Raw passes are deleted this long after their last use.
 
 
 class TransferSettings(Struct, frozen=True, kw_only=True):
     node: NodeId
     platform: str
-    folder: Path  # for the folders in which tasks work
-    jobs: Path  # Shaman's checkouts, which use blobs, too
-    url: Callable[[], str]  # of this node's own API
-    percent: Callable[[], int]  # the share of the disk for files of jobs
-    job_title: Callable[[JobId, str], str]  # a job's name with its version
-    shared_folders: Callable[[], Mapping[str, str]] = dict  # by name, as paths here
+    folder: Path  # The tasks' work folders are made in this folder.
+    jobs: Path  # This folder has Shaman's checkouts, whose blobs must not be deleted.
+    url: Callable[[], str]  # Returns the address of this node's own API.
+    percent: Callable[[], int]  # Returns how much of the disk the files of jobs may use.
+    job_title: Callable[[JobId, str], str]  # Returns a job's name with its version number.
+    # Returns the path on this machine for the name of each shared folder.
+    shared_folders: Callable[[], Mapping[str, str]] = dict
     keeps_raw_passes: Callable[[], bool] = lambda: True
-    on_reverted: Callable[[JobId], None] = lambda _: None  # see `Reverts`
-    to_local: Callable[[str], str] = str  # see `FolderReader`
+    # Records that a job is the last version again, after a revert to it.
+    on_reverted: Callable[[JobId], None] = lambda _: None
+    to_local: Callable[[str], str] = str  # Translates a shared folder's path for this machine.
 
 
 class TransferService:
-    """Use it as a context manager and call `run`. `members` returns the other connected nodes.
+    """Builds and runs all parts that move this node's files. Enter its context, then call `run`.
 
-    `upcoming` returns the jobs of which this node's worker gets tasks next, `temporary` the
-    nodes whose copies do not count, `outside` those outside the network.
+    `members` returns the other connected nodes. `upcoming` returns the jobs of which this node's
+    worker gets tasks next. `temporary` returns the nodes that are soon gone, so that their copies
+    do not count. `outside` returns the nodes outside the local network.
     """
 
     def __init__(
@@ -148,11 +152,14 @@ class TransferService:
         return "\n".join(filter(None, (*drives.problems(), self.problem_of(None))))
 
     def problem_of(self, job: JobId | None) -> str:
-        """What people should know about a job's files on this machine, in sentences; or ""."""
+        """Return the problems with a job's files on this machine, as sentences; "" if none."""
         return " ".join(self.problems_of(job).values())
 
     def problems_of(self, job: JobId | None) -> dict[str, str]:
-        """Return the same sentences, each by its cause in a few words; the gravest comes first."""
+        """Return the problems with a job's files on this machine, the gravest first.
+
+        Each key is a short title, and its value explains the problem in sentences.
+        """
         failure = self.delivery.failure(job)
         problems = {
             codes.CANNOT_DELIVER: failure,
@@ -173,9 +180,10 @@ class TransferService:
 
 
 class DeletedJobs(TransferPart):
-    """Deletes what is left of deleted jobs. `checkouts`: Shaman's folder, which uses blobs, too.
+    """Once a day, deletes the files that deleted jobs have left on this node.
 
-    Their files stay for a month, as new versions of a scene use most of them again.
+    The files stay for a month, as new versions of a scene use most of them again. `checkouts` is
+    the folder of Shaman's checkouts, whose blobs must stay.
     """
 
     def __init__(self, context: TransferContext, checkouts: Path) -> None:
@@ -202,7 +210,7 @@ class DeletedJobs(TransferPart):
             log.info("deleted %d files of deleted jobs (%s)", deleted.blobs, size)
         jobs = {job.job for job in await self._files.jobs_with_files()}
         for folder, disk in await asyncio.to_thread(self._output_folders.forget_old, jobs):
-            with suppress(OSError, drives.NotAnswering):  # it cannot be read now
+            with suppress(OSError, drives.NotAnswering):  # An unreadable folder keeps its records.
                 await drives.run(folder, self._output_folders.forget_missing_files, folder, disk)
 
     def _delete_idle_inputs(self, before_s: float) -> None:

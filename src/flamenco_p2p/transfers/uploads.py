@@ -30,14 +30,17 @@ OpenFile = Callable[[], BinaryIO]
 
 
 class Uploads:
-    """Serves blobs, each request in one of `threads`. Raises `TemporarilyUnavailable` if busy."""
+    """Serves this node's blobs to other nodes, each request in one of `threads`.
+
+    A request raises `TemporarilyUnavailable` if too many others are being served.
+    """
 
     def __init__(self, blobs: BlobStore, downloads: Downloader, threads: Executor) -> None:
         self.threads = threads
         self._blobs = blobs
         self._downloads = downloads
         self._slots = asyncio.Semaphore(AT_ONCE)
-        self._busy = 0  # requests that are served or wait
+        self._busy = 0  # This counts the requests that are being served or are waiting.
         self.rate = TransferRate()
 
     async def offer(self, blobs: Sequence[Blob]) -> BlobAvailability:
@@ -50,7 +53,10 @@ class Uploads:
 
     @asynccontextmanager
     async def reading(self, blob: Blob, start: int, stop: int) -> AsyncIterator[OpenFile]:
-        """Yield a function that opens a file with these bytes. Raises `Unknown`."""
+        """Yield a function that opens the file with a byte range of a blob.
+
+        The blob may still be incomplete. Raises `Unknown` if this node lacks the range.
+        """
         async with self._slot():
             yield await self._find(blob, start, stop)
             self.rate.add(stop - start, clock.steady_s())
@@ -76,7 +82,7 @@ class Uploads:
 
     @asynccontextmanager
     async def reading_bundle(self, blobs: Sequence[Blob]) -> AsyncIterator[AsyncIterator[bytes]]:
-        """Yield the joined bytes of small blobs."""
+        """Yield a stream with the contents of several small blobs, one after the other."""
         async with self._slot():
             yield self._read_bundle(deque(blobs))
 
@@ -85,7 +91,7 @@ class Uploads:
             piece = bytearray()
             while blobs and len(piece) < PIECE_BYTES:
                 if blobs[0].size > SMALL_BYTES or not self._blobs.touch_intact(blobs[0]):
-                    blobs.clear()  # later blobs would be mistaken for this one
+                    blobs.clear()  # Stop here, or later blobs would be taken for this one.
                     break
                 blob = blobs.popleft()
                 piece += self._blobs.read(blob, 0, blob.size)
@@ -109,5 +115,5 @@ class Uploads:
     def _open(self, partial_blob: PartialBlob) -> BinaryIO:
         try:
             return partial_blob.open()
-        except FileNotFoundError:  # completed meanwhile
+        except FileNotFoundError:  # The download has been completed meanwhile.
             return self._blobs.open(partial_blob.blob)

@@ -33,7 +33,7 @@ ARTIFACT_PATH = re.compile(
     rf"(?:task-(?P<task>{UUID})\.txt|(?P<picture>last-rendered(?:-small|-tiny)?\.jpg))"
 )
 TEXT_TYPE = "text/plain; charset=utf-8"
-# For the add-on: Blender would decode a JPEG while it draws.
+# The add-on asks for raw pixels, because Blender would decode a JPEG while it draws the panel.
 PIXMAP_TYPE = "image/x-portable-pixmap"
 JOB_DELETED_REMEDY = "Its job may have been deleted."
 
@@ -128,7 +128,7 @@ async def search_job_logs(request: web.Request, farm: Farm, job_id: JobId) -> wi
 async def _log_parts(farm: Farm, task: TaskKey) -> tuple[list[Path], list[int]]:
     """Return the files of a task's whole log, and their sizes."""
     await farm.artifact_replication.fetch_log(task)
-    await farm.logs.size(task)  # writes buffered lines
+    await farm.logs.size(task)  # This call also writes the buffered lines to the file.
     parts = await asyncio.to_thread(farm.files.log_parts, task)
     return [farm.files.part(part) for part, _ in parts], [size for _, size in parts]
 
@@ -151,7 +151,7 @@ async def _send(
 def _read_chunks(
     paths: Sequence[Path], sizes: Sequence[int], start: int, stop: int
 ) -> Iterator[bytes]:
-    offset = 0  # the start of a file in the joined log
+    offset = 0  # This is where the current file begins within the joined log.
     for path, size in zip(paths, sizes, strict=True):
         first, last = max(start - offset, 0), min(stop - offset, size)
         offset += size
@@ -219,7 +219,7 @@ async def fetch_newest_thumbnails(farm: Farm) -> wire.NewestStills:
 
 async def fetch_job_thumbnails(farm: Farm, job_id: JobId) -> wire.JobStills:
     await farm.artifact_replication.fetch_thumbnails(job_id)
-    with suppress(OSError):  # the others are still listed
+    with suppress(OSError):  # If copying fails, the other thumbnails are still listed.
         await farm.manager.kept_thumbnails.copy_missing(job_id)
     found = await farm.thumbnails.of_job(job_id)
     return wire.JobStills(stills=[wire.Still(*one) for one in found])
@@ -233,7 +233,10 @@ async def fetch_doubtful_frames(farm: Farm, job_id: JobId) -> wire.DoubtfulFrame
 
 
 async def fetch_thumbnail(request: web.Request, farm: Farm, job_id: JobId) -> web.Response:
-    """With `?at=…`, the picture at this address never changes, so that browsers can cache it."""
+    """Serve the thumbnail of a frame.
+
+    An address with `?at=…` stands for one version of the picture, so browsers may cache it.
+    """
     frame = request.match_info["frame"]
     if not _DIGITS.fullmatch(frame):
         picture = None
@@ -250,7 +253,11 @@ async def fetch_thumbnail(request: web.Request, farm: Farm, job_id: JobId) -> we
 async def fetch_job_last_rendered(
     farm: Farm, job_id: JobId
 ) -> wire.JobLastRenderedImageInfo | None:
-    """Until it has rendered a frame, a job that keeps some has the picture of their version."""
+    """Return where to find a job's newest preview picture; None if there is none.
+
+    A job that keeps frames of an earlier version shows that version's picture, until it has
+    rendered a frame itself.
+    """
     await farm.artifact_replication.fetch_previews(job_id)
     if await farm.previews.has(job_id):
         return wire.render_last_rendered(job_id)
@@ -262,6 +269,6 @@ async def fetch_job_last_rendered(
 
 async def fetch_global_last_rendered(farm: Farm) -> wire.JobLastRenderedImageInfo | None:
     job = farm.previews.last_job
-    if job is None or await farm.reads.job(job) is None:  # it may have been deleted since
+    if job is None or await farm.reads.job(job) is None:  # The job may have been deleted since.
         return None
     return await fetch_job_last_rendered(farm, job)

@@ -42,14 +42,17 @@ async def fetch_results(
     status, lines = await run_command(farm, "fetch", format_id(job_id), str(folder))
     if status:
         raise Conflict(" ".join(lines[-2:]))
-    with suppress(FarmError):  # the answer names the folder, too
+    with suppress(FarmError):  # If the folder cannot be shown, the answer still names it.
         await drives.run(folder, open_folder, folder, step_s=math.inf)
     return Said(said=lines)
 
 
 def _typed_folder(text: str) -> Path:
-    """Explorer's “Copy as path” adds quotes. Raises `Refused`."""
-    with suppress(RuntimeError):  # "~" of an unknown user
+    """Return the absolute folder that a person has typed or pasted. Raises `Refused`.
+
+    Quotes around it are removed, because “Copy as path” in Windows Explorer adds them.
+    """
+    with suppress(RuntimeError):  # `expanduser` raises this for an unknown user.
         folder = Path(text.strip().strip('"')).expanduser()
         if folder.is_absolute() and text.isprintable():
             return folder

@@ -39,7 +39,7 @@ from flamenco_p2p.wire.files.transferred_files import MadeFile, MadeFiles
 
 PAGE_SIZE: Final = 500
 CHUNK_BYTES: Final = 1024 * 1024
-FETCH_TIMEOUT_S: Final = 5.0  # the browser shows an empty page meanwhile
+FETCH_TIMEOUT_S: Final = 5.0  # The wait is short, as the browser shows an empty page meanwhile.
 
 _IMAGE_TYPES: Final = {
     ".png": "image/png", ".jpg": "image/jpeg", ".jpeg": "image/jpeg", ".webp": "image/webp",
@@ -52,7 +52,7 @@ _VIDEO_TYPES: Final = {
 }  # fmt: skip
 CONTENT_TYPES: Final = _IMAGE_TYPES | _VIDEO_TYPES
 
-_FIRST_YEAR: Final = 1980  # of zip archives
+_FIRST_YEAR: Final = 1980  # Zip archives cannot store earlier dates.
 
 
 async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> MadeFiles:
@@ -67,7 +67,8 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
     details = await files.result_details(job_id, (task, path), limit)
     with_ranges = request.query.get("ranges") == "true"
     shown = [one for one in details if with_ranges or not is_range_file(one.result.file.path)]
-    # An undelivered one stays, so that whoever fetches the job reports its task as delivered.
+    # A result that a newer one has replaced is left out, unless it is undelivered. A client that
+    # fetches the job must see that result in order to report its task as delivered.
     newest = {(one.task, one.file) for one in await files.newest([one.result for one in shown])}
     shown = [
         one for one in shown
@@ -90,7 +91,7 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
                     _add_place(farm, folder, output, one.versions, has_video=has_video)
 
         if folder is not None and any(output.home for output in page.outputs):
-            with suppress(drives.NotAnswering):  # the results can still be downloaded
+            with suppress(drives.NotAnswering):  # The list is still useful for downloads.
                 await drives.run(folder, look_into_folder, folder)
     if not after:
         page.total = (await files.count_results(job_id)).files
@@ -103,7 +104,7 @@ async def fetch_job_outputs(request: web.Request, farm: Farm, job_id: JobId) -> 
 def _add_place(
     farm: Farm, folder: Path, output: MadeFile, versions: Set[Blob], *, has_video: bool
 ) -> None:
-    """Mark a delivered result that was renamed, changed or deleted in the folder here. Blocks."""
+    """Note in `output` whether its delivered file was renamed, changed or deleted here. Blocks."""
     blob = Blob(output.sha, output.size)
     delivered = farm.output_folders.delivered_as(folder, delivered_path(output.path, os_name()))
     if (name := name_in_folder(delivered, blob, versions)) != output.path:
@@ -113,9 +114,10 @@ def _add_place(
         size = (folder / name).stat().st_size
     except (FileNotFoundError, NotADirectoryError):
         size = None
-    except OSError:  # it may be there, but locked or unreadable
+    except OSError:  # The file may be there, but locked or unreadable.
         size = output.size
-    # Until a job has made its video, its frames were deleted with the video of another one.
+    # The frames of a scene's own video are deleted once it is made. If this job has not made its
+    # video yet, they were deleted for another job's video, and count as missing.
     if size is None and has_video and is_frame_of_video(output.path):
         output.in_video = True
     elif size is None:
@@ -123,7 +125,7 @@ def _add_place(
     elif size not in {one.size for one in (blob, *delivered[name])}:
         output.changed = True
     if size is not None and delivered[name] and blob not in delivered[name]:
-        if versions & delivered[name]:  # both parts of a split farm have rendered it
+        if versions & delivered[name]:  # Both parts of a split farm have rendered the frame.
             output.other_version = True
         else:
             output.replaced = True
@@ -133,7 +135,10 @@ def _add_place(
 
 
 def _render_output(farm: Farm, details: ResultDetails, file: OutputFile) -> MadeFile:
-    """`file`: the result, or this node's other version of it."""
+    """Return the API's record for a result.
+
+    `file` is the result's own file, or else a substitute that this node has from a split farm.
+    """
     task, state = details.result.task, details.result.state
     output = MadeFile(
         path=file.path,
@@ -194,7 +199,7 @@ async def fetch_output(request: web.Request, farm: Farm) -> web.StreamResponse:
 
 
 async def _chunks(farm: Farm, blob: Blob, start: int, stop: int) -> AsyncIterator[bytes]:
-    """Raises `FileNotFoundError` if the file is deleted meanwhile."""
+    """Yield a byte range of a blob. Raises `FileNotFoundError` if the blob is deleted meanwhile."""
     while start < stop:
         size = min(CHUNK_BYTES, stop - start)
         if not (chunk := await asyncio.to_thread(farm.blobs.read, blob, start, size)):
@@ -204,7 +209,10 @@ async def _chunks(farm: Farm, blob: Blob, start: int, stop: int) -> AsyncIterato
 
 
 async def ensure_local(farm: Farm, path: str, blob: Blob) -> None:
-    """Fetch a missing file. Raises `TemporarilyUnavailable`, also if there is no room for it."""
+    """Download a blob unless this node has it. `path` names the file in an error message.
+
+    Raises `TemporarilyUnavailable` if no node has the blob, or if there is no room for it.
+    """
     if await asyncio.to_thread(farm.blobs.touch_intact, blob):
         return
     await farm.transfers.disk_cache.make_room(blob.size)
@@ -218,7 +226,7 @@ async def ensure_local(farm: Farm, path: str, blob: Blob) -> None:
 
 
 class _Pipe:
-    """A file that keeps what is written to it until it is taken. It cannot seek."""
+    """A write-only file object that buffers a zip archive's bytes until `take` removes them."""
 
     def __init__(self) -> None:
         self._parts: list[bytes] = []
@@ -255,7 +263,10 @@ async def fetch_set_archive(request: web.Request, farm: Farm, set_id: str) -> we
 async def _send_archive(
     request: web.Request, farm: Farm, noun: str, title: str, folders: Mapping[JobId, str]
 ) -> web.StreamResponse:
-    """`folders`: what the paths of each job begin with."""
+    """Send the results of some jobs as one zip archive.
+
+    `folders` maps each job to the prefix of its paths in the archive. `noun` is "job" or "set".
+    """
     if not sum([(await farm.manager.files.count_results(job)).files for job in folders]):
         raise Unknown(
             f"This {noun} has no files to download.",
@@ -271,18 +282,22 @@ async def _send_archive(
     try:
         async for part in _archive(farm, folders, platform):
             await response.write(part)
-    except FileNotFoundError:  # a file was deleted while it was sent
+    except FileNotFoundError:  # A file was deleted while it was being sent.
         disconnect(request)
     return response
 
 
 async def _archive(farm: Farm, folders: Mapping[JobId, str], platform: str) -> AsyncIterator[bytes]:
-    """Yield a zip archive of any size. Frames are compressed already, so it only stores them."""
+    """Yield a zip archive of any size in pieces.
+
+    The files are stored without compression, because frames are compressed already.
+    """
     pipe, missing = _Pipe(), list[str]()
     pages = [page for job in folders async for page in farm.manager.files.result_pages(job)]
     pages = [await farm.manager.files.newest(page) for page in pages]
     results = [one for page in pages for one in page if not is_range_file(one.file.path)]
-    by_age = sorted(results, key=lambda one: one.state.order)  # items may have one file name
+    # Several tasks may have made the same file name. The newest result gets the plain name.
+    by_age = sorted(results, key=lambda one: one.state.order)
     newest = {folders[one.task.job] + one.file.path: one.task for one in by_age}
     archive = zipfile.ZipFile(pipe, "w")  # type: ignore[call-overload]  # it needs no more methods
     for result in results:
@@ -300,7 +315,7 @@ async def _archive(farm: Farm, folders: Mapping[JobId, str], platform: str) -> A
         entry.external_attr = 0o644 << 16
         with archive.open(entry, "w", force_zip64=True) as target:
             async for chunk in _chunks(farm, file.blob, 0, file.size):
-                await asyncio.to_thread(target.write, chunk)  # computes the checksum
+                await asyncio.to_thread(target.write, chunk)  # A thread computes the checksum.
                 yield pipe.take()
     if missing:
         archive.writestr("missing files.txt", "\n".join(missing))

@@ -46,16 +46,16 @@ from flamenco_p2p.worker.programs import BlenderProgram, find_blenders
 _FOR_BROWSERS: Final = (".png", ".jpg", ".jpeg", ".webp", ".bmp", ".avif")
 _MAX_STOPS: Final = 20
 _MAX_ASKED: Final = 3
-_CLOCKS_DIFFER_MS: Final = 60_000  # those of the manager and of a file server
+_CLOCKS_DIFFER_MS: Final = 60_000  # The clocks of manager and file server may differ this much.
 
 
 class _File(NamedTuple):
     name: str
     version: str
     place: Blob | Path
-    late_ms: int = 0  # how long after its task it was written
-    size: int = 0  # in a shared folder
-    omitted: str = ""  # the extension of its format, if the scene saves frames without it
+    late_ms: int = 0  # The file was written this long after its task's last update.
+    size: int = 0  # The size is only set for a file in a shared folder.
+    omitted: str = ""  # If the scene saves frames without an extension, this is the missing one.
 
     @property
     def typed_name(self) -> str:
@@ -109,7 +109,7 @@ async def fetch_picture(request: web.Request, farm: Farm) -> web.StreamResponse:
         await _path(farm, file), file.typed_name, request.query.get("pass", ""), exposure, view
     )
     async with request.app[request_context.CONVERTING]:
-        if request_context.client_disconnected(request):  # the page has gone on to another frame
+        if request_context.client_disconnected(request):  # The page has moved on to another frame.
             return web.Response(status=204)
         png, headers["X-Picture"] = await convert(blender, wanted)
     return web.Response(body=png, content_type="image/png", headers=headers)
@@ -118,7 +118,10 @@ async def fetch_picture(request: web.Request, farm: Farm) -> web.StreamResponse:
 async def _send_shared(
     request: web.Request, path: Path, size: int, headers: dict[str, str]
 ) -> web.StreamResponse:
-    """`FileResponse` would read the drive on the event loop."""
+    """Send a file from a shared folder, whose drive may hang.
+
+    `FileResponse` cannot do this, because it would read the drive on the event loop.
+    """
     start, stop = requested_range(request, size)
     response = range_response(request, headers, size, start, stop)
 
@@ -148,7 +151,7 @@ async def _view(farm: Farm, task: Task, job: Job) -> dict[str, object]:
 
 
 def _tag(file: _File, view: dict[str, object]) -> str:
-    """Return a text that changes with the picture, which browsers keep."""
+    """Return a version for a picture's URL, so that browsers can cache it until it changes."""
     return f"{file.version}-{zlib.crc32(json.encode(view))}"
 
 
@@ -186,7 +189,10 @@ async def _newest_blender(farm: Farm) -> BlenderProgram | None:
 
 
 async def _ask_others(request: web.Request, task: Task, error: FarmError) -> web.StreamResponse:
-    """Return the answer of a machine that renders, preferably the task's own. Raises `error`."""
+    """Pass a request for a picture on to other rendering machines, and return the first success.
+
+    The machine that has rendered the task is asked first. Raises `error` if no machine can answer.
+    """
     farm = request.app[FARM]
     workers = sorted(
         farm.manager.live_state.workers.values(),
@@ -209,7 +215,10 @@ def _frame(request: web.Request) -> int | None:
 
 
 async def _is_changed(request: web.Request, task: Task, file: _File) -> bool:
-    """A slightly newer file counts as clock skew, unless another job wrote there at that time."""
+    """Return whether a file in a shared folder was written again after its task had ended.
+
+    A slightly newer file is put down to clock skew, unless another job wrote there at that time.
+    """
     if not 0 < file.late_ms <= _CLOCKS_DIFFER_MS:
         return file.late_ms > 0
     frame, until_ms = _frame(request), task.updated_ms + 2 * _CLOCKS_DIFFER_MS
@@ -221,17 +230,22 @@ async def _is_changed(request: web.Request, task: Task, file: _File) -> bool:
 
 
 async def _files(request: web.Request, task: Task, job: Job) -> list[_File]:
-    """Return the images of the query's frame, its own before those of nodes; else the videos."""
+    """Return a task's images of the frame in the query; without a frame, the task's videos.
+
+    The frame's main image comes before the images of File Output nodes.
+    """
     farm, frame = request.app[FARM], _frame(request)
     stems = list(_expected_stems(task.commands, frame))
     names = blender_arguments.FrameNames.of_task(task.commands)
     results = await farm.manager.files.results_of(task.key)
-    hidden = f"{RANGES_FOLDER}/" if task.role is TaskRole.PROBE else ""  # but people compare it
+    # A test frame for a deadline lies in a hidden folder, but people need to see and compare it.
+    hidden = f"{RANGES_FOLDER}/" if task.role is TaskRole.PROBE else ""
     made = [r for r in results if frame_number(r.file.path.removeprefix(hidden), names) == frame]
     usable = await farm.transfers.task_files.available_versions(made)
     files = [_File(one.path, one.sha, one.blob) for one in usable]
     if job.spec.checkout is None and task.worker is not None:
-        if frame is None and stems:  # added frames rename a video, unless the manager was older
+        # Added frames change the name of a video. An older manager has left the planned name.
+        if frame is None and stems:
             named = partial(
                 add_rendered_frames, task.role, task.commands, settings=job.spec.settings
             )
@@ -244,7 +258,8 @@ async def _files(request: web.Request, task: Task, job: Job) -> list[_File]:
         omitted = str(settings.get("image_file_extension") or "")
         files = [one._replace(omitted=omitted) for one in files]
     fitting = (one for one in files if (is_video if frame is None else is_image)(one.typed_name))
-    # A pass may begin with the frame's name, too, but adds more to it than a view.
+    # The names of render passes may also begin with the frame's name, but they are longer than the
+    # name of the main image or of a stereo view.
     return sorted(
         fitting, key=lambda one: (len(one.name) if one.name.startswith(own) else math.inf, one.name)
     )
@@ -256,7 +271,10 @@ async def _find_shared(farm: Farm, task: Task, stems: Iterable[str]) -> list[_Fi
 
 
 def _expected_stems(commands: bytes, frame: int | None) -> Iterator[str]:
-    """Yield where a task saves a frame or else its video, without the extension."""
+    """Yield the paths where a task saves a frame, without their extensions.
+
+    If `frame` is None, yield the paths of the task's videos.
+    """
     if frame is None:
         for command in json.decode(commands):
             if command["name"] == VIDEO_COMMAND:

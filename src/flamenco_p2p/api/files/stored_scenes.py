@@ -40,7 +40,7 @@ async def _listed_scene(farm: Farm, job: Job) -> Blob | None:
         files = manifest_files(farm.blobs.path(checkout.manifest))
         return next((one.blob for one in files if one.path == place), None)
 
-    with suppress(FarmError, FileNotFoundError):  # it has just been deleted
+    with suppress(FarmError, FileNotFoundError):  # The manifest may just have been deleted.
         await ensure_local(farm, place, checkout.manifest)
         return await asyncio.to_thread(find)
     return None

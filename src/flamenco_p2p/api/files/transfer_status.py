@@ -32,7 +32,7 @@ from flamenco_p2p.wire.files import transferred_files as wire
 from flamenco_p2p.wire.files.stalls import StallReport, parse_stalls
 from flamenco_p2p.wire.json import BadBody
 
-_FOLDER_SETTING: Final = "folder"  # of job types that name no files
+_FOLDER_SETTING: Final = "folder"  # Job types without an output path name a folder in this setting.
 
 
 async def fetch_job_files(request: web.Request, farm: Farm, job_id: JobId) -> wire.JobFiles:
@@ -141,10 +141,13 @@ async def open_frames_folder(request: web.Request, job_id: JobId) -> None:
 
 
 async def fetch_set_folder(request: web.Request, farm: Farm, set_id: str) -> wire.FramesFolder:
-    """The first and the last job differ in all that varies, so their folders stand for all."""
+    """Return the folder that contains the output folders of all jobs of a set.
+
+    The first and the last job differ in everything that varies, so these two are enough.
+    """
     jobs = await farm.manager.job_control.jobs_of_set(set_id)
     folders = [await _frames_folder(request, job.id) for job in (jobs[0], jobs[-1])]
-    with suppress(ValueError):  # they are on different drives, or only one is here
+    with suppress(ValueError):  # The folders are on different drives, or only one is here.
         return wire.FramesFolder(folder=os.path.commonpath(folders))
     return wire.FramesFolder(folder="")
 
@@ -168,9 +171,9 @@ async def _open(request: web.Request, folder: str) -> None:
 
 
 async def _frames_folder(request: web.Request, job_id: JobId) -> str:
-    """Return the folder as a path of this machine; "" if it has none, or for browsers elsewhere.
+    """Return the folder of a job's frames on this machine; "" if there is none.
 
-    Other machines never learn the paths of an artist's folders.
+    Callers on other machines also get "", so they never learn the paths of an artist's folders.
     """
     farm = request.app[FARM]
     job = await farm.reads.job(job_id)
@@ -201,7 +204,10 @@ async def scripted_folder(farm: Farm, job: Job, outputs: str) -> str:
 
 
 def _delivered_names(farm: Farm, folder: Path, paths: Iterable[str]) -> list[str]:
-    """Return where results were put: some disks forbid signs that their system allows. Blocks."""
+    """Return the names under which this node has really delivered these results. Blocks.
+
+    They can differ from `paths`, as some disks forbid characters that their system allows.
+    """
     own_names = (delivered_path(one, os_name()) for one in paths)
     recorded = (farm.output_folders.delivered_as(folder, one) for one in own_names)
     return [name for names in recorded for name, blobs in names.items() if blobs]
@@ -215,7 +221,7 @@ def _planned_folder(job: Job, outputs: str) -> str:
 
 def _planned_path(job: Job) -> str:
     settings = json.decode(job.spec.settings)
-    if video_folder := settings.get("video_folder"):  # its frames do not stay
+    if video_folder := settings.get("video_folder"):  # A scene's own video leaves no frames.
         return f"{video_folder}/video"
     path = settings.get(OUTPUT_PATH_SETTING)
     return path if isinstance(path, str) else ""

@@ -29,10 +29,11 @@ from flamenco_p2p.wire.files import uploads as wire
 
 T = TypeVar("T", bound=msgspec.Struct)
 
-READ_BYTES: Final = 16 * 1024  # of a list between two breaks: about a millisecond of work
+# A list is parsed in pieces of this size, each about a millisecond of work, with breaks in between.
+READ_BYTES: Final = 16 * 1024
 ITEMS_PER_TURN: Final = 500
 UPLOAD_PAUSE_S: Final = 600.0
-"""Files are kept for so long between two requests of an upload, as their checkout comes last."""
+"""Uploaded files stay this long after each request, as the checkout that uses them comes last."""
 BOOLEAN_VALUES: Final = frozenset(
     ("1", "t", "T", "TRUE", "true", "True", "0", "f", "F", "FALSE", "false", "False")
 )
@@ -72,7 +73,7 @@ async def checkout_requirements(request: web.Request, farm: Farm) -> web.StreamR
 
 
 async def _encode_files(files: deque[wire.ShamanFileSpecWithStatus]) -> AsyncIterator[bytes]:
-    while files:  # freeing 100,000 of them at once would block the event loop
+    while files:  # Entries are freed one by one, as 100,000 at once would block the event loop.
         yield msgspec.json.encode(files.popleft())
         if len(files) % ITEMS_PER_TURN == 0:
             await asyncio.sleep(0)
@@ -119,7 +120,10 @@ async def file_store(request: web.Request, farm: Farm) -> web.Response:
 
 
 def _check_headers(request: web.Request) -> None:
-    """Raise `Refused` for headers that Flamenco's manager refuses. Uploads are never deferred."""
+    """Raise `Refused` for the upload headers that Flamenco's manager would refuse.
+
+    The headers have no other effect here, because this node never defers an upload.
+    """
     defer = request.headers.getall(CAN_DEFER, [])
     if len(defer) > 1 or not BOOLEAN_VALUES.issuperset(defer):
         raise Refused(f"{CAN_DEFER} is neither true nor false.", remedy="Send `true` or `false`.")

@@ -1,6 +1,6 @@
-"""Handlers that tell what goes into the key of a job's frame, and why it was rendered again.
+"""Handlers that explain why a frame was rendered again, and list the inputs that make its picture.
 
-They run Blender on this machine's files, so they take the node's token, as submissions do.
+They run Blender on this machine's files, so the caller needs the node's token, as for a submission.
 """
 
 from __future__ import annotations

@@ -84,7 +84,7 @@ async def _read_submission(request: web.Request) -> Submission:
     farm = request.app[FARM]
     submitted = wire.parse_submitted_job(await read_json(request))
     stored = encode(msgspec.structs.replace(submitted, keep=UNSET)) if request.query else b""
-    if len(stored) > request_context.MAX_JSON_BYTES:  # only the kept files may be more
+    if len(stored) > request_context.MAX_JSON_BYTES:  # Only kept frames may exceed the limit.
         raise request_context.too_large(request_context.MAX_JSON_BYTES)
     tag = _submitted_tag(farm, submitted.worker_tag)
     platform = submitted.submitter_platform
@@ -144,9 +144,9 @@ async def _read_submission(request: web.Request) -> Submission:
 
 
 async def _inferred_checkout(request: web.Request, settings: Mapping[str, object]) -> str:
-    """Return the checkout of a job from Flamenco's add-on, which does not always name it.
+    """Return the Shaman checkout of a job from Flamenco's add-on, which does not always name it.
 
-    Other clients may use one folder for many jobs, so theirs is not inferred.
+    Jobs of other clients get "", because these clients may use one folder for many jobs.
     """
     blendfile = settings.get("blendfile")
     if isinstance(blendfile, str) and "Blender add-on" in request.headers.get("User-Agent", ""):
@@ -299,7 +299,7 @@ async def remove_job_blocklist(request: web.Request, farm: Farm, job_id: JobId) 
         {
             (ids.WorkerId(worker), entry.task_type)
             for entry in entries
-            if (worker := parse_id(entry.worker_id)) is not None  # else no worker has this id
+            if (worker := parse_id(entry.worker_id)) is not None  # An invalid id matches no worker.
         },
         request_id(request),
     )

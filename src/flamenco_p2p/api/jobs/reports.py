@@ -33,7 +33,7 @@ MAX_TIMELINE_TTL_S: Final = 120.0
 TIMELINE_TTL_PER_MACHINE_S: Final = 0.5
 FORECAST_TTL_S: Final = 5.0
 
-MAX_ASKED: Final = 16  # open pages ask every few seconds
+MAX_ASKED: Final = 16  # Only this many machines are asked, as open pages poll every few seconds.
 _LACKS_PROGRAM: Final = (WorkerCode.TYPE, WorkerCode.BLENDER, WorkerCode.DEVICE)
 _ALL_LACK_IT: Final = (Code.NO_TYPE, Code.NO_BLENDER, Code.NO_DEVICE)
 
@@ -47,7 +47,8 @@ async def fetch_timeline(request: web.Request, farm: Farm) -> web.Response:
     if not hours or hours > MAX_HOURS:
         raise Refused(f"The `hours` must be a number from 1 to {MAX_HOURS}.")
     span_s = hours * 3600
-    # Cached for about one pixel of the timeline; less in a small farm, where it costs little.
+    # The cache lasts for about one pixel of the timeline. In a small farm it is shorter, because
+    # computing the timeline costs little there.
     machines_s = TIMELINE_TTL_PER_MACHINE_S * len(farm.manager.live_state.workers)
     ttl_s = min(MAX_TIMELINE_TTL_S, span_s / TIMELINE_SLOTS, machines_s)
     render = partial(_timeline, farm.manager, span_s * 1000)
@@ -168,7 +169,7 @@ def _explained(reason: Reason, software: Mapping[WorkerId, MachineSoftware | Non
         cause = _cause(one, software.get(one.id))
         workers.append(replace(one, sentence=f"{one.sentence} {cause}".rstrip()))
         if cause and reason.code in _ALL_LACK_IT and sentence == reason.sentence:
-            sentence += f" {cause}"  # the add-on and scripts show only this
+            sentence += f" {cause}"  # The add-on and scripts show only the main sentence.
     return replace(reason, sentence=sentence, workers=tuple(workers))
 
 

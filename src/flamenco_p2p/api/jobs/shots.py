@@ -1,7 +1,7 @@
 """Handlers that submit saved files of this machine, and compare jobs with them.
 
-They read the artist's disk, so they are never forwarded. Naming files takes the node's token. The
-page has none: on this machine it can only repeat what the user has submitted.
+They read the artist's disk, so they are never forwarded. A caller needs the node's token to name
+files. The page has no token, so it can only repeat a submission of this machine's user.
 """
 
 from __future__ import annotations
@@ -83,7 +83,10 @@ async def fetch_job_changes(request: web.Request, farm: Farm, job_id: JobId) -> 
 
 
 async def _lost_results(farm: Farm, job: Job) -> str:
-    """Word a part of a completed job's `FolderContents` for the released field."""
+    """Return in a few words which results of a completed job are gone from its folder, or "".
+
+    The text is for the field `lost_results`, which released clients read.
+    """
     if job.spec.checkout is None or job.status is not JobStatus.COMPLETED or job.is_deleted:
         return ""
     folder, job_id = await farm.transfers.folder_reader.contents(job), format_id(job.id)
@@ -126,10 +129,10 @@ async def render_job_again(
             scene=str(source.job["settings"].get("scene", "")),
         )  # fmt: skip
     run = farm.submissions.begin_shots(order)
-    await asyncio.wait([run.task])  # it continues if the page is closed
+    await asyncio.wait([run.task])  # Unlike a plain await, this lets it go on if the page closes.
     for failure in run.view.failures:
         raise Refused(failure.message, remedy=failure.remedy)
-    if not run.view.job_ids and run.view.warning:  # no frame has changed
+    if not run.view.job_ids and run.view.warning:  # No frame has changed, so no job was made.
         raise Refused(run.view.warning)
     dropped = changed and f"Later changes of its overrides are not repeated: {changed}."
     warnings = (run.view.warning, dropped, await _left_out_frames(farm, job_id, run.view.job_ids))
@@ -137,11 +140,11 @@ async def render_job_again(
 
 
 async def _left_out_frames(farm: Farm, old: JobId, new: Sequence[str]) -> str:
-    """Name the frames that were added to a job, and that its new version lacks."""
+    """Return a warning if frames that were added to a job are missing in its new version, or ""."""
     added = await Lists(farm.reads).added_frames(old)
     for job_id in (old, *map(parse_id, new)) if added else ():
         if (job := await farm.reads.job(JobId(job_id or b""))) is None:
-            return ""  # it has not reached this node yet
+            return ""  # The new job has not reached this node yet.
         added -= {*parse_frames(str(msgspec.json.decode(job.spec.settings).get("frames", "0")))}
     return f"It lacks the frames that were added later: {format_frames(added)}." if added else ""
 
@@ -160,4 +163,4 @@ async def comparing(farm: Farm, job: JobId) -> AsyncIterator[tuple[Comparison, J
 
 
 def _data_dir(farm: Farm) -> Path:
-    return farm.submissions.context.folder.parent  # see `open_submissions`
+    return farm.submissions.context.folder.parent  # `open_submissions` puts it in the data folder.

@@ -49,7 +49,10 @@ async def _tasks(farm: Farm, job: JobId, query: TaskQuery) -> AsyncIterator[byte
 def _render_page(
     live_state: LiveState, job: JobId, page: Sequence[ListedTask]
 ) -> Iterator[wire.TaskSummary]:
-    """Render what tasks have in common only once: a job may have a hundred thousand."""
+    """Yield the summaries of a page of tasks.
+
+    What the tasks have in common is formatted only once, as a job may have a hundred thousand.
+    """
     id_start = ids.format_task_id(TaskKey(job, 0))[:-6]
     instants = {ms: rfc3339(ms) for ms in {task.updated_ms for task in page}}
     workers = {

@@ -1,4 +1,4 @@
-"""Handlers for a job as one version of its shot: its folder, going back, a copy of its scene.
+"""Handlers for a job as one version of its shot: read its folder, revert to it, save its scene.
 
 They use the artist's folders, so they are never forwarded, and only that machine's user may ask.
 """
@@ -80,7 +80,7 @@ async def revert_to_job(request: web.Request, farm: Farm, job_id: JobId) -> Reve
         raise obstacle
     try:
         done = await farm.transfers.reverts.revert(job_id)
-    except output_folder.Unwritable as error:  # clients would repeat a 503 for long
+    except output_folder.Unwritable as error:  # Clients would keep retrying this error's 503.
         raise Conflict(error.problem, remedy=error.remedy) from error
     finally:
         farm.transfers.folder_reader.forget_answers()
@@ -131,7 +131,7 @@ async def _obstacle(request: web.Request, farm: Farm, job: Job) -> Refused | Non
 
 
 async def _not_the_artists_copy(request: web.Request, farm: Farm, job: Job) -> Refused | None:
-    """Return why the caller cannot get the farm's copies into the job's folders, if so."""
+    """Return why the caller cannot get the farm's copies of a job into its folders, or None."""
     if (checkout := job.spec.checkout) is None:
         return Conflict(
             "The farm has no copies of this version, as it was rendered in a shared folder.",

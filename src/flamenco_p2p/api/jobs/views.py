@@ -1,7 +1,7 @@
-"""Handlers for the whole view of a job or a set.
+"""Handlers for the complete view of a job or a set, as page, terminal and add-on show it.
 
-Any node answers, since only the one with the output folder knows why it cannot deliver. It asks the
-manager why a job waits, by a route that older managers have, too.
+The node that gets the request answers it, since only the node with the output folder knows why it
+cannot deliver. That node asks the manager why a job waits, by a route that older managers have too.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE
 from flamenco_p2p.wire.job_reports import JobDetails, read_waiting_reasons
 
 MANAGER_TIMEOUT_S: Final = 3.0
-MAX_READ_JOBS: Final = 100  # of a set
+MAX_READ_JOBS: Final = 100  # The view of a set reads the details of at most this many jobs.
 MAX_SET_NOTICES: Final = 20
 
 
@@ -51,7 +51,7 @@ async def fetch_set_view(request: web.Request, farm: Farm, set_id: str) -> JobVi
         for at, one in enumerate(members)
         if one.job.tally.done or one.summary.warnings or one.summary.failure
     ]
-    for at in {lead, *notable[-MAX_READ_JOBS:]}:  # the newest ones may still lack their files
+    for at in {lead, *notable[-MAX_READ_JOBS:]}:  # The newest jobs may still lack their files.
         facts = await reports.with_results(members[at])
         members[at] = await _explained(request, farm, facts, with_reasons=at == lead)
     return set_view(members, arrived, MAX_SET_NOTICES)
@@ -71,7 +71,7 @@ async def _explained(
 
 
 async def _with_delivery(request: web.Request, farm: Farm, facts: JobFacts) -> JobFacts:
-    """Add the present number of undelivered files, and what only this node knows about them."""
+    """Add to a job's facts how many results are undelivered, and what this node knows about why."""
     job = facts.job
     files = await fetch_job_files(request, farm, job.id)
     delivery = files.delivery_notice(format_id(job.id), is_done=job.status is JobStatus.COMPLETED)
@@ -80,14 +80,14 @@ async def _with_delivery(request: web.Request, farm: Farm, facts: JobFacts) -> J
         delivery = delivery.with_values(cause=causes[0])
     late = facts.transfers.results if files.undelivered else None
     if late and not (late.receiver == farm.node_id and farm.transfers.problem_of(job.id)):
-        delivery = None  # it would repeat the notice of the late results
+        delivery = None  # This notice would repeat the one about late results.
     transfers = replace(facts.transfers, results=late)
     return replace(facts, delivery=delivery, undelivered=files.undelivered, transfers=transfers)
 
 
 async def _reasons(farm: Farm, job: JobId) -> Sequence[Reason]:
     if (manager := farm.cluster.manager()) is not None and not manager.here:
-        with suppress(FarmError, TimeoutError):  # this node knows most of it, too
+        with suppress(FarmError, TimeoutError):  # This node knows most of the reasons, too.
             async with asyncio.timeout(MANAGER_TIMEOUT_S):
                 url, route = manager.url.rstrip("/"), routes.EXPLAIN_WAITING_JOB
                 return read_waiting_reasons(

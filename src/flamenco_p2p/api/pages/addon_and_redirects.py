@@ -1,7 +1,7 @@
 """Serve Blender's add-on and the icons, and redirect the addresses of Flamenco's manager.
 
-With the index, this node is a Blender extension repository: Blender 4.2 and newer install the
-add-on from it, and find updates.
+By serving `index.json`, this node is a Blender extension repository. Blender 4.2 and newer install
+the add-on from it, and find updates.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ ICONS: Final = Path(__file__).parents[2] / "icons"
 VIEW_REDIRECTS: Final[Mapping[str, str]] = {
     "jobs": "jobs", "workers": "machines", "tags": "machines", "settings": "settings",
 }  # fmt: skip
-"""The views of Flamenco's page, and ours for them. Other addresses lead to our first view."""
+"""Maps each view of Flamenco's page to the matching view here. Others lead to the first view."""
 
 _ICONS: Final[Mapping[str, str]] = {
     "favicon.ico": "image/vnd.microsoft.icon",
@@ -55,9 +55,9 @@ async def serve_index(request: web.Request) -> web.Response:
 
 
 async def _archive_for(request: web.Request) -> Archive:
-    """Return the add-on that finds this node again from the client's machine."""
+    """Return the add-on's archive, configured to find this node from the client's machine."""
     if is_from_this_machine(request):
-        # Its address may change, and the folder has the token of this machine's user.
+        # A local add-on gets the data folder, which has the user's token. The address may change.
         return await asyncio.to_thread(addon_archive, str(request.app[FARM].files.root.parent))
     return await asyncio.to_thread(addon_archive, "", str(request.url.origin()))
 

@@ -33,7 +33,7 @@ async def serve_reference(request: web.Request) -> web.Response:
 
 @functools.cache
 def _render() -> tuple[str, str]:
-    """Return the reference and its contents as HTML."""
+    """Return the API reference and its table of contents, both as HTML."""
     api = msgspec.json.decode(openapi_document(__version__))
     names = [*(tag["name"] for tag in api["tags"]), "schemas"]
     items = "".join(f'<li><a href="#{escape(name)}">{escape(name)}</a></li>' for name in names)

@@ -1,4 +1,4 @@
-"""Serve the program's documents, for reading offline: with their contents and a search.
+"""Serve the program's documents with a table of contents and a search, for reading offline.
 
 Each document has a page, and its Markdown source at the same address with `.md`.
 """
@@ -30,7 +30,7 @@ _API_LINK: Final = f'<li><a href="{REFERENCE_PATH}/">All requests, with a form</
 
 
 async def list_documents(request: web.Request) -> web.Response:
-    """List the documents, or search them for `q`; in JSON while people type."""
+    """List the documents, or search them for `q`. The search box asks for JSON as people type."""
     query = request.query.get("q", "")[:_MAX_QUERY_LENGTH].strip()
     if request.headers.get(hdrs.ACCEPT) == "application/json":
         found = await asyncio.to_thread(search, query)
@@ -56,7 +56,10 @@ async def serve_document(request: web.Request) -> web.StreamResponse:
 
 
 def _render_moved(document: Document) -> str:
-    """Return a link for each former section: a browser does not tell which one it wants."""
+    """Return a link to the new place of each section that has moved out of a document.
+
+    All links are included, because a browser does not tell the server which anchor it wants.
+    """
     return "".join(
         f'<a class="moved" id="{anchor}" href="/docs/{target}">This section has moved.</a>'
         for target, anchors in read_index("moved").get(document.name, {}).items()
@@ -122,7 +125,7 @@ def _mark(parts: Sequence[str]) -> str:
 
 
 def _render_contents(shown: Document) -> str:
-    """Return all documents; only the part with the shown one is unfolded."""
+    """Return the table of contents as HTML. Only the part with the `shown` document is unfolded."""
     sections = "".join(
         f'<li><a href="#{section.anchor}">{escape(section.heading)}</a></li>'
         for section in shown.sections

@@ -22,23 +22,20 @@ _MANUAL_FOLDER: Final = "src/flamenco_p2p/docs"
 
 
 class Section(Struct, frozen=True):
-    """A part of a document that begins with a heading. `level`: 1 is the document's title."""
+    """A part of a document that begins with a heading."""
 
     heading: str
     anchor: str
-    level: int
+    level: int  # The document's title has level 1.
     text: str
 
 
 class Document(Struct, frozen=True):
-    """A document as HTML and in sections. `path`: the file with its Markdown.
-
-    `part`: its heading in the contents, such as "Guide".
-    """
+    """A document of the manual, as HTML and split into sections."""
 
     name: str
-    part: str
-    path: Path
+    part: str  # The table of contents lists the document under this heading, such as "Guide".
+    path: Path  # This file has the Markdown source.
     html: str
     sections: tuple[Section, ...]
 
@@ -49,7 +46,7 @@ class Document(Struct, frozen=True):
 
 @cache
 def documents() -> Mapping[str, Document]:
-    """Return the documents by name, in the order of the contents. Blocks for a slow import."""
+    """Return the documents by name, in the order of the table of contents. Blocks."""
     return {name: _read(name, part, source) for source, (name, part) in _sources().items()}
 
 
@@ -60,7 +57,7 @@ def find_document(name: str) -> Document | None:
 
 @cache
 def read_index(name: str) -> Mapping[str, Any]:
-    """Return a file of the manual's folder `index`. Blocks."""
+    """Return the parsed TOML file with this name from the manual's folder `index`. Blocks."""
     return tomllib.loads((MANUAL / "index" / f"{name}.toml").read_text(encoding="utf-8"))
 
 
@@ -71,7 +68,7 @@ def pictures() -> Mapping[str, Path]:
 
 @cache
 def _sources() -> dict[str, tuple[str, str]]:
-    """Return the name and the part of each document, by its path in the repository."""
+    """Return each document's name and its part of the manual, by its path in the repository."""
     return {
         posixpath.normpath(f"{_MANUAL_FOLDER}/{path}"): (name, part)
         for part, paths in read_index("contents").items()
@@ -96,7 +93,7 @@ def _read(name: str, part: str, source: str) -> Document:
 
 
 def _sections(tokens: list[Token]) -> Iterator[Section]:
-    """Yield the sections, and give each heading its anchor."""
+    """Yield the sections of a parsed document, and set each heading's anchor in its token."""
     anchors: set[str] = set()
     heading, anchor, level = "", "", 1
     parts: list[str] = []

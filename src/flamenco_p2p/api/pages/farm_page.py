@@ -33,7 +33,7 @@ FILES_PATH: Final = "/web"
 VIEWS: Final = ("jobs", "machines", "settings", "start")
 _VERSION_DIGITS: Final = 12
 _CONTENT_TYPES: Final = {".js": "text/javascript", ".css": "text/css", ".woff2": "font/woff2"}
-# The browser enforces that the page never turns text into markup.
+# With this policy, the browser enforces that the page never turns text into markup.
 _CONTENT_SECURITY_POLICY: Final = (
     "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; "
     "img-src 'self' data: blob:; media-src 'self' blob:; connect-src 'self' {others}; "
@@ -80,7 +80,7 @@ _TEXT_PAGE_POLICY: Final = (
 
 
 class Page(Struct, frozen=True):
-    """The page and its files. `version`: a hash of all files."""
+    """The farm's web page and its files, in memory. `version` is a hash of all files."""
 
     version: str
     index: str
@@ -114,12 +114,12 @@ def read_page() -> Page:
 
 async def serve_page(request: web.Request) -> web.Response:
     farm = request.app[FARM]
-    # The page looks for the other nodes when this one is off.
+    # The page gets the other nodes' addresses, so that it can turn to them when this node is off.
     nodes = () if is_stranger(request) else farm.cluster.view().nodes
     urls = (urlsplit(node.public_url) for node in nodes if node.id != farm.node_id)
     other_nodes = " ".join(f"{url.scheme}://{url.netloc}" for url in urls if url.netloc)
     page = await asyncio.to_thread(read_page)
-    # For a browser on this machine, its person's name, so that it knows which jobs are theirs.
+    # A browser on this machine gets the user's name, so that the page knows which jobs are theirs.
     person = await asyncio.to_thread(user_name) if is_from_this_machine(request) else ""
     index = page.index.replace("(node)", format_id(farm.node_id))
     has_addon = is_from_this_machine(request) and await asyncio.to_thread(is_in_usual_place)
@@ -163,7 +163,11 @@ def add_routes(app: web.Application) -> None:
 async def text_page(
     request: web.Request, title: str, body: str, *, sidebar: str = "", query: str | None = None
 ) -> web.Response:
-    """`body` and `sidebar` are HTML. With a `query`, also an empty one, the search comes first."""
+    """Return a plain page, such as a document, within the farm's navigation bar.
+
+    `body` and `sidebar` are HTML. With a `query`, even an empty one, a large search box comes
+    first.
+    """
     is_search = query is not None
     hint = "Ask a question, such as: where are my frames?" if is_search else "Search the help"
     search = _SEARCH.format(query=escape(query or ""), hint=hint)

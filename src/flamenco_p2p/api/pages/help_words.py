@@ -1,4 +1,4 @@
-"""Reduce English text to the words by which the search of the help compares it.
+"""Reduce English text to word stems and meanings, which the search of the help compares.
 
 The synonyms and the common words are in `docs/index/words.toml`.
 """
@@ -19,7 +19,7 @@ _NEGATION: Final = re.compile(
     r"\b(?:ca|wo|do|does|did|is|are|was|has|have|could)n['\u2019]?t\b|\bcannot\b", re.IGNORECASE
 )
 _CONTRACTION: Final = re.compile(r"(?<=\w)['\u2019](?:s|m|d|re|ve|ll)\b")
-_LONGEST_EXPRESSION: Final = 3  # words
+_LONGEST_EXPRESSION: Final = 3  # An expression, such as "turn off", has at most this many words.
 
 
 class Word(NamedTuple):
@@ -38,18 +38,18 @@ def stem(word: str) -> str:
             break
         word = rest
         if len(word) > MIN_STEM and word[-1] == word[-2] and word[-1] not in "lsz":
-            word = word[:-1]  # stopp(ed), runn(ing)
+            word = word[:-1]  # This undoes the doubled letter of "stopped" and "running".
     return word
 
 
 def stems(text: str) -> list[str]:
-    """Return the stems of a text; "doesn't" and "cannot" both have "not"."""
+    """Return the stems of a text's words. Negations such as "doesn't" and "cannot" become "not"."""
     text = _CONTRACTION.sub("", _NEGATION.sub("not", text))
     return [stem(word) for word in WORD.findall(text)]
 
 
 def words(text: str) -> Iterator[Word]:
-    """Yield the words of a text; of the expressions that begin at a word, the longest."""
+    """Yield the words of a text. A known expression counts as one word, and the longest wins."""
     found, at = stems(text), 0
     while at < len(found):
         starts = (found[at : at + length] for length in range(_LONGEST_EXPRESSION, 1, -1))

@@ -1,4 +1,4 @@
-"""The text of `/get`: the add-on with the node, a line for servers, and other ways."""
+"""Write the page `/get`, which tells a visitor how to add their machine to the farm."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ _STEPS: Final = {
     ),
     "-linux-x86_64": (_KEEP, "In a terminal, in the file's folder: <code>sh {name} --open</code>"),
 }
-"""By the end of a file's name."""
+"""The steps to install each kind of installer. The keys are the endings of the files' names."""
 
 _SHELL_LINE: Final = (
     'python3 -m venv ~/.flamenco-p2p && ~/.flamenco-p2p/bin/pip install -q "{package}" && '
@@ -77,36 +77,28 @@ _POWERSHELL_LINE: Final = (
 
 
 class Offer(NamedTuple):
-    """What the farm gives to a visitor.
+    """What the page `/get` can offer to one visitor."""
 
-    `url`: of this node. `downloads`: names by system. `installers`: links by name. `wheel`: its
-    name, if there is one. `may_fetch`: the visitor may let the node use the Internet.
-    """
-
-    url: str
-    downloads: Mapping[str, str]
-    installers: Mapping[str, str]
-    wheel: str | None
-    may_fetch: bool
+    url: str  # This is the address of the node that serves the page.
+    downloads: Mapping[str, str]  # Maps each system to the name of the program's download.
+    installers: Mapping[str, str]  # Maps each installer's file name to its link.
+    wheel: str | None  # This is the file name of the Python package; None if there is no package.
+    may_fetch: bool  # True if the visitor may let the node download from the Internet.
     is_locked: bool
-    is_closed: bool = False  # the farm does not trust the visitor's network
+    is_closed: bool = False  # True if the farm does not trust the visitor's network.
 
 
 class _System(NamedTuple):
-    """`last_step`: after those in Blender. `server_line` runs `{sh}` or `{ps1}` in a `terminal`.
-
-    `python_line` installs `{package}` there, which is also the way for `other_machines`; `hint`
-    goes with it. `first_step`: before those in Blender.
-    """
+    """The installation instructions for one operating system."""
 
     title: str
-    last_step: str
-    terminal: str
-    server_line: str
-    python_line: str
-    other_machines: str
-    hint: str
-    first_step: str = ""
+    last_step: str  # This step follows the steps in Blender.
+    terminal: str  # This is what the system calls the program into which commands are pasted.
+    server_line: str  # This command installs on a server, by the script at `{sh}` or `{ps1}`.
+    python_line: str  # This command installs the Python package `{package}`.
+    other_machines: str  # These kinds of machines can only use the Python package.
+    hint: str  # This advice is shown with `python_line`.
+    first_step: str = ""  # This step precedes the steps in Blender.
 
 
 _LINUX: Final = _System(
@@ -129,7 +121,7 @@ _SYSTEMS: Final = {
 
 
 def render_steps(offer: Offer, browser: str) -> str:
-    """Return the page's HTML, with the system first that the `User-Agent` of the browser names."""
+    """Return the page's HTML. `browser` is the `User-Agent`, and its system is shown first."""
     systems = {
         key: _LINUX._replace(title=f"Linux {escape(key.partition('-')[2])}")
         for key in offer.downloads
@@ -184,7 +176,7 @@ def _fetch_button(key: str, offer: Offer, style: str = "") -> str:
 
 
 def _other_ways(key: str, system: _System, offer: Offer) -> str:
-    """Return the newest installer for a system, and how to install the Python package there."""
+    """Return HTML with a system's newest installer, and the command for the Python package."""
     html = ""
     if names := [name for name in offer.installers if f"-{key}" in name]:
         name = max(names, key=lambda one: (_version_in(one), one.endswith(".exe")))
@@ -201,7 +193,8 @@ def _other_ways(key: str, system: _System, offer: Offer) -> str:
         html += _to_paste(
             system.python_line.format(package=f"flamenco-p2p[embedded] @ {wheel_url}")
         )
-    if system is _LINUX and key in offer.downloads:  # it may be the copy of a new system's Python
+    # The farm's download may be a copy of a new system's Python, which an old Linux cannot run.
+    if system is _LINUX and key in offer.downloads:
         html += "<p>If the program does not start on an older Linux, there is one that does.</p>"
         html += _fetch_button(key, offer)
     return html

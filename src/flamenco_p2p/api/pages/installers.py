@@ -1,7 +1,7 @@
-"""`/get`: give this program to another machine, from the machines of the farm.
+"""Handlers below `/get`, which give this program to another machine from the farm's own machines.
 
-Each node offers the downloads of all members, alone and inside the add-on, the files from which
-they were installed, and itself as a Python package.
+Each node offers the program as every member has it, both alone and inside the add-on. It also
+offers the installers from which the members were installed, and itself as a Python package.
 """
 
 from __future__ import annotations
@@ -43,7 +43,10 @@ from flamenco_p2p.wire.machines import Machine, Machines
 
 _CHUNK_BYTES: Final = 1 << 20
 _VISITED_HEADER: Final = "X-Flamenco-Visited"
-"""The address of the node that passes a download on. Unlike a query, no link can set it."""
+"""Carries the address of the node that the visitor has asked, when it passes a download on.
+
+This is a header and not a query parameter, so that no link can set it.
+"""
 
 
 async def get_page(request: web.Request, farm: Farm) -> web.Response:
@@ -73,7 +76,7 @@ async def get_page(request: web.Request, farm: Farm) -> web.Response:
 
 
 async def _neighbours(request: web.Request, farm: Farm) -> list[tuple[NodeView, Machine]]:
-    """Return the other members that answer; the newest version last."""
+    """Return the other members that answer, sorted so that the newest version comes last."""
     answer = msgspec.json.decode((await fetch_machines(request)).text or "{}", type=Machines)
     machines = {machine.node: machine for machine in answer.machines}
     nodes = sorted(farm.cluster.view().nodes, key=lambda one: version_key(one.version))
@@ -110,7 +113,11 @@ def _powershell_word(text: str) -> str:
 
 
 async def serve_installer(request: web.Request, farm: Farm, name: str) -> web.StreamResponse:
-    """`name`: of a file; or a system, such as "linux-x86_64", for its download."""
+    """Serve a file for installing the program, from this node or from another member.
+
+    `name` is the file's name. It may also name a system, such as "linux-x86_64", to get the
+    download for that system.
+    """
     if name == await asyncio.to_thread(wheel_name):
         wheel = await asyncio.to_thread(build_wheel)
         return web.Response(body=wheel, content_type="application/zip", headers=_saved_as(name))
@@ -137,7 +144,10 @@ def _saved_as(name: str) -> dict[str, str]:
 
 
 async def _send_addon(request: web.Request, download: Path) -> web.StreamResponse:
-    """It has the address by which this visitor came, so it is not kept."""
+    """Build and send the add-on with the program inside.
+
+    The archive is not cached, because it contains the address by which this visitor has come.
+    """
     url = request.headers.get(_VISITED_HEADER) or _own_url(request)
     with await asyncio.to_thread(tempfile.TemporaryFile) as file:
         await asyncio.to_thread(write_addon_with_node, download, file, url)
@@ -156,7 +166,10 @@ async def _send_addon(request: web.Request, download: Path) -> web.StreamRespons
 
 
 async def _pass_on(request: web.Request, url: str) -> web.StreamResponse:
-    """Send a member's answer. The visitor may not reach that member, or may not know of it."""
+    """Fetch a download from the member at `url`, and stream it to the visitor.
+
+    A redirect would not do, as the visitor may be unable to reach that member or must not know it.
+    """
     timeout = aiohttp.ClientTimeout(sock_connect=CONNECT_TIMEOUT_S, sock_read=COMMAND_TIMEOUT_S)
     response = web.StreamResponse()
     try:

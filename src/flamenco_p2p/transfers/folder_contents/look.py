@@ -1,4 +1,4 @@
-"""One look at the folder of a job: read the versions that are needed, and observe their files."""
+"""Examine a job's output folder once, and match its files with the results of the versions."""
 
 from __future__ import annotations
 
@@ -29,9 +29,10 @@ _Files = dict[Path, PlacedFile]
 
 
 class FolderLook:
-    """`versions`: the jobs that save to the same files as `job`, and itself; the last first.
+    """One examination of a job's output folder, which finds out whose frames and videos are there.
 
-    Its methods raise `FarmError` and `OSError`.
+    `versions` are `job` and the other jobs that save to the same files, the latest first. The
+    methods raise `FarmError` and `OSError`.
     """
 
     def __init__(
@@ -46,7 +47,7 @@ class FolderLook:
         self._job, self._versions, self._folder = job, versions, folder
         self._observer, self._reads, self._title = observer, reads, title
         self._files: dict[JobId, _Files] = {}
-        self._read: list[Job] = []  # the versions whose frames count so far
+        self._read: list[Job] = []  # The results of these versions have been loaded so far.
 
     async def contents(self) -> FolderContents:
         if not (own := _subjects(await self._files_of(self._job.id))):
@@ -64,7 +65,11 @@ class FolderLook:
         )
 
     async def _see_versions(self, own: _Files) -> dict[Path, rules.SeenFile]:
-        """Read older versions only while files are unexplained, as each may have many thousands."""
+        """Return what is known about the file at each result's path.
+
+        An older version may have many thousands of results. So it is loaded only while the folder
+        has files that the newer versions do not explain.
+        """
         beside = await self._in_folder(_similar_files, own)
         kinds = {path.suffix for path in own}
         seen: dict[Path, rules.SeenFile] = {}
@@ -72,7 +77,8 @@ class FolderLook:
             if job.id != self._job.id and not self._may_have_files(job, seen, beside):
                 continue
             files = _subjects(await self._files_of(job.id))
-            if not files or kinds & {path.suffix for path in files}:  # else it replaces none
+            # A version that saves other types of files replaces none of this job's files.
+            if not files or kinds & {path.suffix for path in files}:
                 self._read.append(job)
                 seen = await self._in_folder(self._observer.see, self._results_by_place())
         return seen
@@ -80,7 +86,11 @@ class FolderLook:
     def _may_have_files(
         self, job: Job, seen: Mapping[Path, rules.SeenFile], beside: Iterable[Path]
     ) -> bool:
-        """In a shared folder, an older job may have saved frames after the last one."""
+        """Return whether the folder may hold files of an older job, so that it must be loaded.
+
+        That is so while some file is unexplained. In a shared folder, the older job may also have
+        saved frames after the newest completed version had begun.
+        """
         completed = [one for one in self._read if one.status is JobStatus.COMPLETED]
         if not completed or (
             job.spec.checkout is None and job.updated_ms > completed[0].created_ms
@@ -180,7 +190,7 @@ def _similar_files(files: Iterable[Path]) -> list[Path]:
 
 
 def _present_videos(made: Sequence[Path], job_names: Iterable[str]) -> list[Path]:
-    """Return the videos that exist, also the final ones of removed versions. Blocks."""
+    """Return the videos that exist in the folder, even the final videos of removed jobs. Blocks."""
     final = re.compile(rf"({'|'.join(map(re.escape, job_names))})-[-0-9,x_ ]+{FINAL_SUFFIX}\.\w+")
     beside = (
         folder / name

@@ -1,6 +1,7 @@
-"""Tell whose picture a file is: by its content if it was delivered, by records in a shared folder.
+"""Find out which job has made a file in an output folder, and whether a person has changed it.
 
-Everything here blocks, and belongs in `drives.run`. An observer serves one look at a folder.
+A delivered file is recognized by its content, and a file in a shared folder by the folder's ledger.
+Everything here blocks, and belongs in `drives.run`. An observer is used for one `FolderLook`.
 """
 
 from __future__ import annotations
@@ -28,14 +29,14 @@ from flamenco_p2p.system import drives
 T = TypeVar("T")
 
 _MOST_REMEMBERED: Final = 50_000
-_MARK_MS: Final = 1000  # a mark may move a file's time by this much
+_MARK_MS: Final = 1000  # The farm's mark may shift a file's modification time by this much.
 
 Results = Mapping[JobId, PlacedFile]
-"""What the versions have made for one place, the last version first."""
+"""The result that each job has made for one path. The latest job comes first."""
 
 
 class ReadFiles:
-    """Remembers what files without a mark contain, so that each is read only once."""
+    """Caches the digests of files that lack the farm's mark, so that each is read only once."""
 
     def __init__(self) -> None:
         self._contents: dict[Path, tuple[Version, Blob]] = {}
@@ -63,25 +64,25 @@ class Observer(Protocol):
         """Return where a result is on this machine."""
 
     def see(self, places: Mapping[Path, Results]) -> dict[Path, SeenFile]:
-        """Look at the files in these places."""
+        """Return for each path whether its file is missing, rendered or retouched, and its jobs."""
 
     def is_edited(self, video: Path) -> bool:
         """Return whether a person has changed a video."""
 
     def maker_of(self, video: Path, results: Results) -> JobId | None:
-        """Return the version whose frames `shows` needs to know, if any."""
+        """Return the job that has made a video, if known. `shows` needs the files of that job."""
 
     def shows(
         self, video: Path, made_from: Mapping[Path, PlacedFile], frames: Mapping[Path, PlacedFile]
     ) -> bool:
-        """Return whether a video was made from the files that are in the places of `frames`.
+        """Return whether a video was made from the files that are now at the paths of `frames`.
 
-        `made_from`: the files of its maker, with the video itself.
+        `made_from` has the results of the job that has made the video, including the video.
         """
 
 
 def present_version(path: Path) -> Version | None:
-    """Return the state of a file, unless it is missing, or empty as after a failed copy."""
+    """Return the state of a file; None if it is missing, or empty as after a failed copy."""
     drives.progress()
     version = version_of(path, follow_link=True)
     return version if version and version.size and stat.S_ISREG(version.mode) else None
@@ -99,7 +100,10 @@ def _records(ledger: Ledger | None, paths: Mapping[Path, object]) -> dict[Path, 
 
 
 def _set_aside(path: Path, place: Place) -> str:
-    """Return the name of the last retouch that has made room here, and is still beside it."""
+    """Return the name of the latest retouch that was renamed to free this path; "" if none is left.
+
+    A renamed retouch counts only while its file is still there.
+    """
     return next((one.name for one in reversed(place.set_aside) if backup_of(path, one)), "")
 
 
@@ -108,7 +112,7 @@ def _frame(results: Results) -> int | None:
 
 
 class DeliveredFiles:
-    """The folder into which this node delivers. Implements `Observer`."""
+    """Observes an output folder into which this node delivers results. Implements `Observer`."""
 
     def __init__(
         self, folder: Path, records: OutputFolders, read_files: ReadFiles, platform: str
@@ -156,7 +160,11 @@ class DeliveredFiles:
         return self._contents[path]
 
     def _is_persons(self, path: Path, content: Blob, *, is_result: bool) -> bool:
-        """A person may also copy one frame of the farm over another."""
+        """Return whether a person, and not the farm, has put this content at this path.
+
+        A person may also copy one of the farm's frames over another. `is_result` says that some
+        job has made this content for this very path.
+        """
         if has_output_mark(str(path)):
             return False
         if is_result:
@@ -194,7 +202,8 @@ def _is_unrecorded(file: Version, place: Place, last: PlacedFile) -> bool:
     """Return whether a worker that records nothing may have saved a file after the last record."""
     if not place.picture:
         return True
-    is_of_other_job = place.job not in ("", format_id(last.renderer))  # a kept copy has no job
+    # A frame that was kept from an earlier version is recorded without a job.
+    is_of_other_job = place.job not in ("", format_id(last.renderer))
     return is_of_other_job and place.saved_ms < min(file.mtime_ns // 10**6, last.ended_ms)
 
 
@@ -203,10 +212,10 @@ def _is_late(file: Version, result: PlacedFile) -> bool:
 
 
 class SharedFiles:
-    """A folder into which machines save themselves. Implements `Observer`.
+    """Observes a shared folder, into which the workers save directly. Implements `Observer`.
 
-    The ledger names the job of each file. Flamenco's workers and older ones record nothing; their
-    files are told by the order in which the jobs have completed them.
+    The ledger names the job of each file. Flamenco's workers and older workers record nothing, so
+    such a file is attributed to the job that was the last to complete it.
     """
 
     def __init__(
@@ -287,7 +296,10 @@ class SharedFiles:
         made_from: Mapping[Path, PlacedFile],
         frames: Mapping[Path, PlacedFile],
     ) -> bool:
-        """Compare whole seconds, as the rest of a time is the farm's mark."""
+        """Return whether a video has the same frames as the folder, and no frame is newer.
+
+        Only whole seconds are compared, because the fraction of a file's time is the farm's mark.
+        """
         shown = {path for path, one in made_from.items() if one.frame is not None}
         versions = filter(None, map(self._version, frames))
         return shown == frames.keys() and all(

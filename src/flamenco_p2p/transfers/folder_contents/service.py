@@ -1,4 +1,4 @@
-"""Answer what the folder of a job has, without keeping page or panel waiting for a large one."""
+"""Report what a job's output folder contains, without making page or panel wait for a large one."""
 
 from __future__ import annotations
 
@@ -28,9 +28,10 @@ from flamenco_p2p.transfers.delivery import Delivery
 from flamenco_p2p.transfers.folder_contents.look import FolderLook
 from flamenco_p2p.transfers.folder_contents.observers import DeliveredFiles, ReadFiles, SharedFiles
 
-MOST_VERSIONS: Final = 20  # frames of older ones count as those of another job
+MOST_VERSIONS: Final = 20  # The frames of still older versions count as an unrelated job's.
 MOST_ANSWERS: Final = 50
-RESTS_PER_LOOK: Final = 5  # a slow look takes at most a sixth of the time
+# After a slow reading, its answer is reused for this many times as long as the reading took.
+RESTS_PER_LOOK: Final = 5
 LONGEST_REST_S: Final = 60.0
 
 
@@ -40,7 +41,10 @@ class _Answer(NamedTuple):
 
 
 class FolderReader(TransferPart):
-    """`to_local`: returns a path of a shared folder as this machine has it."""
+    """Reads what the output folders of jobs contain, and caches the answers that took long.
+
+    `to_local` translates a path in a shared folder into that path on this machine.
+    """
 
     def __init__(
         self,
@@ -55,7 +59,7 @@ class FolderReader(TransferPart):
         self._folder_reads, self._read_files = FolderReads(self._reads), ReadFiles()
         self._looks: dict[JobId, asyncio.Task[FolderContents]] = {}
         self._slow_answers: dict[JobId, _Answer] = {}
-        self._group: asyncio.TaskGroup | None = None  # while the node runs
+        self._group: asyncio.TaskGroup | None = None  # None unless `run` is running.
         self._failures = FailureLog("reading an output folder")
 
     async def contents(self, job: Job) -> FolderContents:
@@ -69,7 +73,11 @@ class FolderReader(TransferPart):
             return unreadable_folder(f"{file_error_text(error)}.")
 
     async def contents_within(self, job: Job, wait_s: float) -> FolderContents:
-        """Return the last answer if reading takes longer; the look goes on for a later request."""
+        """Return what a job's folder contains, but wait no longer than `wait_s`.
+
+        If reading takes longer, the previous answer is returned. The reading then goes on, so that
+        a later request gets its result.
+        """
         last = self._slow_answers.get(job.id, _Answer(FolderContents(), 0.0))
         if clock.steady_s() < last.lasts_until_s:
             return last.contents
@@ -82,13 +90,13 @@ class FolderReader(TransferPart):
         return structs.replace(last.contents, is_being_read=True)
 
     def forget_answers(self) -> None:
-        """Read folders again at the next request, as the farm has changed one."""
+        """Let the cached answers expire, because the farm has changed a folder."""
         self._slow_answers = {
             job: one._replace(lasts_until_s=0.0) for job, one in self._slow_answers.items()
         }
 
     async def run(self) -> None:
-        """Keep the looks going that outlast their requests."""
+        """Own the readings of folders, so that they can outlast the requests that started them."""
         async with asyncio.TaskGroup() as self._group:
             try:
                 await asyncio.Event().wait()
@@ -130,7 +138,7 @@ class FolderReader(TransferPart):
             return None
         ledger = await drives.run(folder, ledger_of, folder)
         if ledger is None and not await drives.run(folder, folder.is_dir):
-            return None  # this machine may lack the shared folder
+            return None  # This machine may not have the shared folder.
         others = await self._folder_reads.sharing_output(job.id)
         versions = sorted(await self._versions(job, others), key=lambda one: -one.created_ms)
         observer = SharedFiles(ledger, self._read_files, self._to_local)
