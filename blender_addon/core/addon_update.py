@@ -1,7 +1,9 @@
-"""Replaces the add-on's files by those of the newer add-on that a node offers. Functions block.
+"""Updates the add-on in its own folder, to the newer version that a node offers.
 
-Blender's installers would put it beside an add-on of the other kind or repository, and drop the
-download that this one carries. In the same folder it also keeps its name, and so its preferences.
+Blender's own installers would put the update beside this add-on if that is of the other kind
+(extension or legacy add-on) or from another repository. They would also drop the node's program
+that this add-on carries. In the same folder, the add-on also keeps its name, and so its
+preferences. The functions here block.
 """
 
 from __future__ import annotations
@@ -30,12 +32,13 @@ _ORIGIN = ORIGIN.relative_to(FOLDER)
 
 @dataclass(frozen=True)
 class NewerAddon:
-    node: Node  # which offers it
+    node: Node  # This node offers the add-on.
     version: str
 
 
 def find_newer_addon(client: FarmClient) -> NewerAddon | None:
-    with suppress(RequestRefused, LookupError):  # the farm works without its repository, too
+    # The farm is usable even if its node offers no add-on.
+    with suppress(RequestRefused, LookupError):
         version = client.addon()["version"]
         if version_key(version) > version_key(VERSION):
             return NewerAddon(client.node, version)
@@ -43,7 +46,10 @@ def find_newer_addon(client: FarmClient) -> NewerAddon | None:
 
 
 def update(client: FarmClient, folder: Path = FOLDER) -> None:
-    """Put the node's add-on into `folder`, and keep the old one for `undo`. Raises `FarmError`."""
+    """Install the node's add-on into `folder`, and keep the old add-on for `undo`.
+
+    Raises `FarmError`.
+    """
     if folder.is_symlink():
         raise FarmError(f"The add-on's folder is a link to {folder.resolve()}.", "Update it there.")
     archive, new = _download(client), _beside(folder, "new")
@@ -72,12 +78,18 @@ def discard_old(folder: Path = FOLDER) -> None:
 
 
 def _delete(copy: Path) -> None:
-    """Delete a hidden copy of the add-on. Released add-ons make it, too, and leave no mark."""
+    """Delete a hidden copy of the add-on that an update has made.
+
+    Earlier releases make such copies without the program's ownership mark, so no mark is required.
+    """
     delete_tree(copy, ignore_errors=True, has_other_record=True)
 
 
 def _beside(folder: Path, kind: str) -> Path:
-    """Blender takes no folder with a leading dot for an add-on."""
+    """Return the path for a hidden copy of the add-on, beside the add-on's folder.
+
+    The name begins with a dot, so that Blender does not load the copy as a second add-on.
+    """
     return folder.with_name(f".{folder.name}.{kind}")
 
 
@@ -99,7 +111,10 @@ def _unpack(archive: zipfile.ZipFile, target: Path) -> None:
 
 
 def _copy_own_files(old: Path, new: Path) -> None:
-    """Keep what differs between installations: the address of the farm, and the node's download."""
+    """Copy what belongs to this installation from the old add-on's folder into the new one.
+
+    These are the farm's address and the carried download of the node's program.
+    """
     (new / _ORIGIN).unlink(missing_ok=True)
     if (old / _ORIGIN).exists():
         shutil.copy(old / _ORIGIN, new / _ORIGIN)
@@ -108,7 +123,8 @@ def _copy_own_files(old: Path, new: Path) -> None:
 
 
 def _exchange(folder: Path, incoming: Path, outgoing: Path) -> None:
-    # A virus scanner may still read the new files. Wait for it while the add-on is in its place.
+    # Windows refuses the rename while a virus scanner reads the new files. The old add-on is put
+    # back before each pause, so that its folder is not missing meanwhile.
     for tries_left in reversed(range(BUSY_TRIES)):
         try:
             folder.rename(outgoing)

@@ -1,4 +1,7 @@
-"""Records for the node's answers. Missing fields are allowed: the node may be older or newer."""
+"""Records for the node's answers, and the functions that read them from JSON.
+
+Fields may be missing from an answer, since the node may be older or newer than the add-on.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,9 @@ from flamenco_p2p.farm.text import job_title
 from flamenco_p2p.rules.jobs.plain_views import ALMOST_FULL, view_of
 from flamenco_p2p.submit.following import FINAL_STATUSES
 
-PAUSE_TASK_TYPE = "pause"  # the task that waits for approval
-NO_CONNECTION = "disconnected"  # the state of unfinished jobs while no node answers
-_TO_APPROVE = "to approve"  # the state of a job whose test frames are there
+PAUSE_TASK_TYPE = "pause"  # A task of this type holds a job until its test frames are approved.
+NO_CONNECTION = "disconnected"  # Unfinished jobs get this state while no node answers.
+_TO_APPROVE = "to approve"  # A job has this state once its test frames are rendered.
 _STUCK = (codes.UNRENDERABLE, codes.WAITING["held-up"])
 _PLAIN_IN_VIEW = (
     "status",
@@ -29,7 +32,9 @@ _PLAIN_IN_VIEW = (
 Json = Mapping[str, Any]
 T = TypeVar("T")
 
-SPEED_UPS = {  # settings of a scene: their field in a job's summary, and their name
+# For each scene setting that can speed up a render, this gives its field in a job's summary and its
+# label in Blender.
+SPEED_UPS = {
     "render.use_persistent_data": ("speed_up", "Persistent Data"),
     "cycles.denoising_use_gpu": ("gpu_denoising", "Denoise on GPU"),
 }
@@ -39,15 +44,16 @@ SPEED_UPS = {  # settings of a scene: their field in a job's summary, and their 
 class Worker:
     name: str = ""
     status: str = "offline"
-    here: bool = False  # on this machine
-    card: str = ""  # its graphics card
-    state: str = ""  # its presence; older nodes send none
-    text: str = ""  # its presence in the farm's words
-    takes_own: bool = False  # it is in use, but renders the artist's jobs
+    here: bool = False  # True if the worker runs on this machine.
+    card: str = ""  # This is the name of the worker's largest graphics card.
+    state: str = ""  # This is the worker's presence, such as "in use". Older nodes send "".
+    text: str = ""  # The farm words the worker's presence for people, to follow "NAME is".
+    # True if somebody uses the machine, but it still renders this artist's jobs.
+    takes_own: bool = False
 
     @property
     def is_ready(self) -> bool:
-        """Whether it would render a job that is submitted here."""
+        """Whether the worker would render a job that is submitted from this machine."""
         if not self.state:
             return self.status == "awake"
         if self.state == "in use":
@@ -64,7 +70,10 @@ class Tag:
 
 @dataclass(frozen=True)
 class Action:
-    """What helps a job. `jobs`: in a set, those that it takes."""
+    """A step that the farm suggests for a job, which the panel shows as a button.
+
+    For a set of jobs, `jobs` has the ids of the jobs to which the step applies.
+    """
 
     kind: str = ""
     label: str = ""
@@ -93,17 +102,21 @@ class Notice:
 
 @dataclass(frozen=True)
 class Picture:
-    """A job's newest picture: RGBA, bottom row first. `after`: the number of done steps.
+    """A job's newest picture, as RGBA pixels with the bottom row first.
 
-    It is converted in a thread. Loading a JPEG would block Blender for too long, and leave a
-    thumbnail of each frame in the user's home folder.
+    `after` is the number of steps that the job had completed when the picture was fetched.
+
+    The pixels are converted in a thread. Loading a JPEG would block Blender for too long, and leave
+    a thumbnail of each frame in the user's home folder.
     """
 
     width: int
     height: int
     pixels: bytes
     after: int = 0
-    final_s: float = 0.0  # until then, a newer one may arrive without another step; 0: that is over
+    # A picture arrives later than its frame, so it is requested again until this monotonic time.
+    # The value is 0 once that time has passed.
+    final_s: float = 0.0
 
 
 @dataclass(frozen=True)
@@ -115,11 +128,14 @@ class ComparedFrame:
 
 @dataclass(frozen=True)
 class Deadline:
-    state: str = ""  # "": the job has none
+    state: str = ""  # Empty if the job has no deadline.
     sentence: str = ""
     samples: int = 0
-    warned_ms: int = 0  # stays the same while an offer is only renewed
-    compared: tuple[ComparedFrame, ...] = ()  # with its own samples, and with the offered ones
+    # This is when the farm last warned of the deadline. It stays the same while the farm only
+    # renews its offer of fewer samples.
+    warned_ms: int = 0
+    # These show one frame twice: with the job's own samples, and with the fewer ones on offer.
+    compared: tuple[ComparedFrame, ...] = ()
 
     @property
     def is_in_danger(self) -> bool:
@@ -128,21 +144,24 @@ class Deadline:
 
 @dataclass(frozen=True)
 class JobVersion:
-    """A job among the versions of its shot. `obstacle`: why there is no way back to it."""
+    """How a job stands among the other versions of its shot."""
 
-    changes: str = ""  # since the version before it
-    is_replaced: bool = False  # its folder has another version
-    is_reverted_to: bool = False  # the artist has gone back to it, and it is still there
+    changes: str = ""  # This line says how the job differs from the version before it.
+    is_replaced: bool = False  # True if the output folder now has another version's frames.
+    # True if the artist has gone back to this version, and the folder still has its frames.
+    is_reverted_to: bool = False
     can_revert: bool = False
+    # This sentence says why the artist cannot go back to this version.
     obstacle: str = ""
-    has_scene: bool = False  # the farm can save a copy of its .blend
+    has_scene: bool = False  # True if the farm can save a copy of the job's .blend.
 
 
 @dataclass(frozen=True)
 class FolderContents:
-    """What a job's folder has, as the node has read it. `job_id`: the version that is in it.
+    """The contents of a job's output folder, as the node has read them.
 
-    `action`: what the folder needs first. `offers`: what the artist can do besides.
+    `job_id` names the version whose frames are in the folder. `action` is the most urgent step for
+    the folder, and `offers` are further steps that the artist can take.
     """
 
     job_id: str = ""
@@ -150,7 +169,8 @@ class FolderContents:
     action: Action = Action()
     offers: tuple[Action, ...] = ()
     missing_files: int = 0
-    set_aside: Sequence[Json] = ()  # retouches
+    # These are the artist's retouches that were renamed to make room for new frames.
+    set_aside: Sequence[Json] = ()
     is_being_read: bool = False
 
 
@@ -159,46 +179,57 @@ class Job:
     id: str
     name: str
     type: str
-    steps: int  # completed ones, test frames included
+    steps: int  # This counts the completed steps, including test frames.
     failed: int
-    status: str = ""  # from here to `notices`: its view
-    state: str = ""  # the status for people
+    status: str = ""  # The fields from here to `offers` come from the job's view; see `with_view`.
+    state: str = ""  # This is the status in words for people, such as "rendering".
     progress: str = ""
-    done: int = 0  # frames, or whatever `progress` counts
+    done: int = 0  # This counts finished frames, or whatever else `progress` counts.
     total: int = 0
-    machines: int = 0  # that render it
-    failures: str = ""  # how many frames failed, in words
-    undelivered: int = 0  # files
-    dismissed: bool = False  # its failure
+    machines: int = 0  # This many machines are rendering the job.
+    failures: str = ""  # This says in words how many frames have failed.
+    undelivered: int = 0  # This many result files have not reached the output folder yet.
+    dismissed: bool = False  # True if the job has failed, and somebody has dismissed the failure.
     action: Action = Action()
     notices: tuple[Notice, ...] = ()
-    offers: tuple[Action, ...] = ()  # what people can do besides
+    offers: tuple[Action, ...] = ()  # These are optional steps, besides the suggested `action`.
     settings: Mapping[str, Any] = field(default_factory=dict)
     metadata: Mapping[str, str] = field(default_factory=dict)
     at_work: tuple[str, ...] = ()
-    left_s: int | None = None  # estimated
-    frame_done: float = 0.0  # of 1, if only one frame is being rendered
-    folder: str = ""  # where its frames arrive; "" if unknown or on another machine
+    # This is the estimated time until the job is done; None if it is unknown.
+    left_s: int | None = None
+    # If only one frame is being rendered, this is its progress from 0 to 1.
+    frame_done: float = 0.0
+    # The frames arrive in this folder. Empty if it is unknown or on another machine.
+    folder: str = ""
     picture: Picture | None = None
-    speed_ups: Mapping[str, float] = field(default_factory=dict)  # factors, by `SPEED_UPS`
+    # The keys are settings from `SPEED_UPS`. The values say how many times as fast they render.
+    speed_ups: Mapping[str, float] = field(default_factory=dict)
     in_folder: FolderContents = FolderContents()
-    unchecked: str = ""  # says why its files could not be compared
-    has_copies: bool = True  # of its files; in a shared folder, machines open the present ones
-    is_outdated: bool = False  # its files have changed since it was submitted
+    unchecked: str = ""  # This sentence says why the job's files could not be checked for changes.
+    # True if the farm has copied the job's files. In a shared folder it has not, so machines open
+    # the files as they are now.
+    has_copies: bool = True
+    is_outdated: bool = False  # True if the job's files have changed since it was submitted.
     as_version: JobVersion = JobVersion()
     done_by: str = ""
-    version: int = 0  # among the jobs of its shot; 0: it is the only one
-    scene: str = ""  # if those jobs render several
-    origin: str = ""  # if a split farm has given its number twice
-    shot: str = ""  # the shot that it continues under another name
-    is_test: bool = False  # its test frames are being rendered
+    # This is the job's number among the jobs of its shot; 0 if it is the only job.
+    version: int = 0
+    scene: str = ""  # The scene is named only if the jobs of the shot render several scenes.
+    # This tells two jobs apart to which the parts of a split farm gave the same version number.
+    origin: str = ""
+    shot: str = ""  # If the job continues a shot under another name, this is the shot's name.
+    is_test: bool = False  # True while the job's test frames are being rendered.
     deadline: Deadline = Deadline()
-    ended: str = ""  # when; it changes if frames are rendered again
+    # This is the time at which the job ended. It changes if frames are rendered again.
+    ended: str = ""
     set_id: str = ""
     set_name: str = ""
     set_size: int = 0
-    members: tuple[Job, ...] = ()  # if this stands for a whole set; newest first
-    listed: tuple[Json, ...] = ()  # the node's answer about it, or about each of its members
+    # If this record stands for a whole set, these are the set's jobs, newest first.
+    members: tuple[Job, ...] = ()
+    # These are the node's raw answers about the job, or about each job of the set.
+    listed: tuple[Json, ...] = ()
 
     @property
     def title(self) -> str:
@@ -230,7 +261,7 @@ class Job:
 
     @property
     def cause(self) -> Notice:
-        """Why it waits, or what went wrong; empty if there is nothing to say."""
+        """The notice that says why the job waits or has failed; an empty one if there is none."""
         return next(iter(self.about("failure", "waiting")), Notice())
 
     def about(self, *topics: str) -> list[Notice]:
@@ -247,13 +278,14 @@ class Problem:
     sentence: str = ""
     remedy: str = ""
     path: str = ""
-    blocks: bool = False  # people must agree to continue without the file
-    found_at: str = ""  # where a missing file seems to be now
-    library: str = ""  # the linked file that has its path
+    # True if the artist must agree before the job is submitted without the file.
+    blocks: bool = False
+    found_at: str = ""  # If the file is missing, the node has found it at this path.
+    library: str = ""  # If a linked .blend refers to the file, this names that .blend.
 
     @property
     def short_sentence(self) -> str:
-        """The sentence with only the name of its file, and where that is now."""
+        """The problem in short: with the file's name for its path, or with its new place."""
         name = self.path.replace("\\", "/").rpartition("/")[2]
         if self.found_at:
             return f"“{name}” has moved to {self.found_at.rpartition('/')[0]}."
@@ -262,27 +294,37 @@ class Problem:
 
 @dataclass(frozen=True)
 class ChangedFrames:
-    """What a new version has to render, and how many frames it keeps from the job `job_id`."""
+    """The node's answer on which frames of a new version have changed.
+
+    `count` frames have to be rendered, and `kept` frames can be taken from the job `job_id`.
+    """
 
     job_id: str = ""
     count: int = 0
     kept: int = 0
     causes: tuple[str, ...] = ()
     is_current: bool = False
-    is_estimate: bool = False  # the submission may keep more frames
+    # True if only files were compared, so the submission may keep more frames.
+    is_estimate: bool = False
     sentence: str = ""
 
 
 class ExistingOutput(NamedTuple):
-    existing: list[str]  # the names of files in an output folder
-    others: list[str]  # those of them that the farm has not made
-    keeps_others: bool = True  # when results replace them; older nodes drop them
-    retouched: Sequence[str] = ()  # those of the others that stay unless their pictures change
+    # These are the names of the job's files that are in the output folder already.
+    existing: list[str]
+    others: list[str]  # These are the existing files that the farm has not made.
+    # True if `others` are kept as .old files when results replace them. Older nodes drop them.
+    keeps_others: bool = True
+    # These files among `others` are retouches, which stay unless the farm's picture changes.
+    retouched: Sequence[str] = ()
 
 
 @dataclass(frozen=True)
 class Preflight:
-    """The node's report about a saved scene. `way`: "shared" or "peer"."""
+    """The node's report on the files that a saved scene uses.
+
+    `way` is "shared" if all machines can open the files, and "peer" if the farm copies them.
+    """
 
     way: str = ""
     files: int = 0
@@ -306,18 +348,23 @@ class Submission:
     job_id: str = ""
     error: str = ""
     remedy: str = ""
-    changes: str = ""  # which frames are kept, or why none is
+    # This sentence says which frames are kept from the last version, or why none is.
+    changes: str = ""
 
     @property
     def share(self) -> float:
-        """From 0 to 1."""
+        """The progress of storing the files, from 0 to 1."""
         if self.bytes_total:
             return min(1.0, self.bytes_done / self.bytes_total)
         return min(1.0, self.files_done / self.files_total) if self.files_total else 0.0
 
 
 def _read(kind: type[T], raw: Json, **given: Any) -> T:
-    """Return a record with the `given` fields, and the texts and numbers that `raw` has for it."""
+    """Build a record from a JSON object.
+
+    Fields with a text or a number as their default are read from `raw`. Fields in `given` are taken
+    as they are.
+    """
     plain = {
         name: type(default)(raw[name])
         for name, default in vars(kind).items()
@@ -327,7 +374,11 @@ def _read(kind: type[T], raw: Json, **given: Any) -> T:
 
 
 def read_worker(raw: Json, own_name: str, cards: Mapping[str, str], own: Collection[str]) -> Worker:
-    """`own_name`: this machine's node, or "". `cards`: by node. `own`: the artist's workers."""
+    """Build a `Worker` from its entry in the node's list.
+
+    `own_name` is the name of this machine's node, or "". `cards` maps node names to graphics cards.
+    `own` has the ids of the workers that render the artist's jobs even while they are in use.
+    """
     presence = raw.get("presence") or {}
     return _read(
         Worker,
@@ -365,7 +416,10 @@ def read_tags(raw: Json) -> tuple[Tag, ...]:
 
 
 def read_test_frames(job_id: str, raw: Json) -> list[ComparedFrame]:
-    """Return the frames before a job's pause. A task's id is its job's, with its number."""
+    """Return a job's test frames, which are the tasks before the pause for approval.
+
+    A task's id is its job's id, with the task's number in the last six hexadecimal digits.
+    """
     rows = takewhile(lambda row: row[2] != PAUSE_TASK_TYPE, raw.get("cells") or ())
     return [
         ComparedFrame(frame=int(row[8]), task_id=f"{job_id[:-6]}{row[0]:06x}")
@@ -375,12 +429,13 @@ def read_test_frames(job_id: str, raw: Json) -> list[ComparedFrame]:
 
 
 def read_job(raw: Json) -> Job:
-    """Return a job; some fields are only in its details, not in lists."""
+    """Build a `Job` from the node's answer. Entries of job lists lack some of the fields."""
     tally = raw.get("tally") or {}
     eta = raw.get("eta") or {}
     whole = raw.get("set") or {}
-    whole = {} if whole.get("size") == 1 else whole  # its job is shown by itself, as on the page
-    summary = raw.get("summary") or {}  # nodes of version 0.1.0 have none
+    # A set with only one job is shown as a plain job, as on the farm's page.
+    whole = {} if whole.get("size") == 1 else whole
+    summary = raw.get("summary") or {}  # Nodes of version 0.1.0 send no summary.
     job = _read(
         Job,
         summary,
@@ -412,7 +467,11 @@ def read_job(raw: Json) -> Job:
 
 
 def with_view(job: Job, view: Json) -> Job:
-    """The panel leaves out a dismissed failure, and what is normal while a job renders."""
+    """Return a job with the state, notices and actions from the farm's view of it.
+
+    The panel needs no notices about a dismissed failure, and shows minor details only while the job
+    waits.
+    """
     dismissed = view["status"] == "failed" and not view.get("needs_attention")
     action = {} if dismissed else view.get("action") or {}
     notices = tuple(

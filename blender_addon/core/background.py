@@ -21,20 +21,24 @@ Result = TypeVar("Result")
 def start_thread(work: Callable[[], None], name: str) -> None:
     """Start a thread without delaying Blender's main thread.
 
-    The starting thread waits until the new one runs. The new one sleeps at once; otherwise
-    Python would let the others continue only after 5 ms.
+    `Thread.start` waits until the new thread runs. The new thread then sleeps at once, since Python
+    would otherwise switch back to the main thread only after 5 ms.
     """
 
     def run() -> None:
         time.sleep(START_DELAY_S)
         work()
 
-    # A daemon, so that Blender can quit while a request is waiting.
+    # The thread is a daemon, so that Blender can quit while a request is waiting.
     threading.Thread(target=run, name=f"flamenco-p2p {name}", daemon=True).start()
 
 
 def run_blocking(steps: Coroutine[Any, Any, Result]) -> Result:
-    """Run steps that are shared with the program. All they await here blocks, and never yields."""
+    """Run a coroutine to its end without an event loop, and return its result.
+
+    The add-on shares some coroutines with the node's program. In the add-on, everything that they
+    await blocks instead of yielding.
+    """
     try:
         steps.send(None)
     except StopIteration as end:
@@ -43,7 +47,10 @@ def run_blocking(steps: Coroutine[Any, Any, Result]) -> Result:
 
 
 class ProgressReporter(Generic[Progress]):
-    """Passed to the work. Its methods raise `Stopped` as soon as the work should stop."""
+    """Lets work in a thread report its progress, and learn that it should stop.
+
+    `report`, `check_stopped` and `sleep` raise `Stopped` once a stop has been requested.
+    """
 
     def __init__(self, initial: Progress) -> None:
         self.progress = initial
@@ -54,7 +61,10 @@ class ProgressReporter(Generic[Progress]):
         self.check_stopped()
 
     def silent(self) -> ProgressReporter[Progress]:
-        """Return a reporter for a part of the work: it stops with this one, but shows nothing."""
+        """Return a reporter for a part of the work whose progress should not be shown.
+
+        A request to stop this reporter also stops the new one.
+        """
         part = ProgressReporter(self.progress)
         part.stop_requested = self.stop_requested
         return part
@@ -69,7 +79,10 @@ class ProgressReporter(Generic[Progress]):
 
 
 class Background(ProgressReporter[Progress], Generic[Progress, Result]):
-    """Starts at once. When `done`, there is a `result` or an `error`."""
+    """Runs a function in a new thread, which starts at once.
+
+    Once `done` is true, either `result` or `error` has the outcome.
+    """
 
     def __init__(
         self, name: str, work: Callable[[ProgressReporter[Progress]], Result], initial: Progress
@@ -96,7 +109,7 @@ class Background(ProgressReporter[Progress], Generic[Progress, Result]):
             self.result = work(self)
         except FarmError as error:
             self.error = error
-        except Exception as error:  # show bugs of the add-on instead of hiding them
+        except Exception as error:  # A bug of the add-on is shown to the artist, and not hidden.
             self.error = unexpected(error)
         finally:
             self._ended.set()

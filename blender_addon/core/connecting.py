@@ -1,6 +1,7 @@
-"""Finds farms by SSDP, if no node runs on this machine.
+"""Finds farms on the network by SSDP, if no node runs on this machine.
 
-The artist has to choose among the farms, since expressions of their job types run inside Blender.
+The add-on never connects to such a farm by itself. The artist has to choose it, since the
+expressions in a farm's job types run as code inside Blender.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ class Farm:
 
 
 def find_farms() -> tuple[Farm, ...]:
-    """Return the farms that answer. Takes some seconds and never fails."""
+    """Return the farms that answer a search of the network. Takes some seconds, and never fails."""
     return tuple(filter(None, map(_farm_at, sorted(_search()))))
 
 
@@ -42,7 +43,8 @@ def _farm_at(url: str) -> Farm | None:
         return Farm(url, str(FarmClient(Node(url)).cluster().get("farm") or url))
     except FarmClosed:
         return Farm(url, "Closed farm")
-    except FarmError as error:  # Flamenco's own manager answers, too
+    # The original Flamenco manager also answers the search, but is no such farm.
+    except FarmError as error:
         is_locked = getattr(error, "status", None) == 401
         return Farm(url, "Locked farm") if is_locked else None
 
@@ -52,7 +54,8 @@ def _search() -> set[str]:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
         sock.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, 2)
         until = time.monotonic() + SEARCH_S
-        with suppress(OSError):  # a timeout, or no network
+        # The search ends with a timeout, or at once if there is no network.
+        with suppress(OSError):
             sock.sendto(_REQUEST, GROUP)
             while (remaining := until - time.monotonic()) > 0:
                 sock.settimeout(remaining)

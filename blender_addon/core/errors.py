@@ -13,7 +13,7 @@ class NodeUnreachable(FarmError):
 
 
 class NotTheNode(NodeUnreachable):
-    """Another program answers at the address, or another node than the one that is meant."""
+    """Something answers at the address, but it is another program or the wrong node."""
 
     def __init__(self, address: str) -> None:
         super().__init__(f"There is no flamenco-p2p node at {address}.", "Check the address.")
@@ -33,11 +33,11 @@ class RequestRefused(FarmError):
     def __init__(self, status: int, problem: str, remedy: str = "") -> None:
         super().__init__(problem, remedy)
         self.status = status
-        self.is_from_a_node = True  # False: the answer does not have the form of a node's errors
+        self.is_from_a_node = True  # False if the answer does not have the form of a node's errors.
 
 
 class FarmClosed(RequestRefused):
-    """The node of an open farm does not trust the network from which it is called."""
+    """The node refuses the request, because it does not trust the network that it came from."""
 
     def __init__(self, address: str) -> None:
         super().__init__(
@@ -49,7 +49,7 @@ class FarmClosed(RequestRefused):
 
 
 class NotFound(RequestRefused):
-    """Status 404: the node lacks the thing, or is too old for the request."""
+    """The node answered with status 404: the object does not exist, or the node is too old."""
 
 
 class Stopped(FarmError):
@@ -60,7 +60,7 @@ class Stopped(FarmError):
 
 
 class StartFailed(FarmError):
-    """The node's program has run, but no node answers. `output`: all that it has printed."""
+    """The node's program was started, but no node answers. `output` is all that it has printed."""
 
     def __init__(self, problem: str, output: str) -> None:
         super().__init__(problem)
@@ -68,7 +68,10 @@ class StartFailed(FarmError):
 
 
 tracebacks: deque[str] = deque(maxlen=3)
-"""Those of the add-on's last bugs, for a report. Few artists ever see Blender's console."""
+"""The tracebacks of the add-on's last bugs, which a problem report includes.
+
+They are kept because few artists ever see Blender's console.
+"""
 
 
 def unexpected(error: Exception) -> FarmError:

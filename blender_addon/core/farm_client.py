@@ -1,7 +1,7 @@
-"""Requests to a node's API, with a time limit for each.
+"""Sends requests to a node's HTTP API.
 
-Each request has its own connection, so any thread may send one, except for Blender's main thread.
-Requests are not repeated here.
+Each request has its own connection, so any thread may send one. Requests block, so Blender's main
+thread should not. Failed requests are not repeated here.
 """
 
 from __future__ import annotations
@@ -24,12 +24,13 @@ from .background import ProgressReporter
 from .errors import FarmClosed, NodeUnreachable, NotFound, NotTheNode, RequestRefused
 from .find_node import Node, own_node
 
-TIMEOUT_S = 15.0  # longer than the 10 s for which a node holds requests while there is no manager
+# This must exceed the 10 s for which a node holds a request while the farm has no manager.
+TIMEOUT_S = 15.0
 MAX_BYTES = 64 * 1024 * 1024
 PAGE_SIZE = 50
 CLOSED_HEADER = "X-Flamenco-Closed"
 ADDRESSEE_HEADER = "X-Flamenco-Addressee"
-_ANOTHER_NODE = 421  # the status with which a node refuses a request for another addressee
+_ANOTHER_NODE = 421  # A node answers with this status if a request is addressed to another node.
 ADDON_REPOSITORY = "/blender"
 _V3 = "/api/v3"
 _P2P = "/api/p2p/v1"
@@ -39,28 +40,35 @@ _SHOTS = f"{_P2P}/shot-submissions"
 def submitter() -> str:
     try:
         user = getpass.getuser()
-    except (OSError, KeyError, ImportError):  # the user id has no name, as in some containers
+    except (OSError, KeyError, ImportError):  # In some containers, the user id has no name.
         user = "somebody"
     return f"{user}@{socket.gethostname()}"
 
 
 @dataclass(eq=False)
 class FarmClient:
-    """Sends requests to one node. A `timeout_s` of None: no limit while the connection lasts."""
+    """Sends requests to one node.
+
+    A request with `timeout_s=None` has no time limit, and waits as long as its connection lasts.
+    """
 
     node: Node
     software: str = "flamenco-p2p add-on"
 
     async def pause(self, reporter: ProgressReporter[Any], seconds: float) -> None:
-        """Block between two tries. This machine's node may have another port after a restart."""
+        """Wait between two tries of a request, blocking the thread.
+
+        This machine's node is then looked up again, as it may have another port after a restart.
+        """
         reporter.sleep(seconds)
         if self.node.is_here:
             self.node = own_node() or self.node
 
     def cluster(self) -> Mapping[str, Any]:
-        """Return the farm as the node sees it. Raises `NotTheNode` for all other answers.
+        """Return the farm's state as the node sees it, and check that the right node answers.
 
-        Each connection begins with this: the port of a killed node may have gone to anybody.
+        This should be the first request to a node, since any program may have taken over the port
+        of a killed node. Raises `NotTheNode` if something else answers.
         """
         headers = {ADDRESSEE_HEADER: self.node.id} if self.node.id else None
         try:
@@ -78,7 +86,7 @@ class FarmClient:
         return dict(self._json("GET", f"{ADDON_REPOSITORY}/index.json")["data"][0])
 
     def autostart(self, change: Mapping[str, bool] | None = None) -> bool:
-        """Return whether this machine's node starts at login, after a change."""
+        """Return whether this machine's node starts at login, after applying `change` if given."""
         return bool(
             self._json("PUT" if change else "GET", f"{_P2P}/node/autostart", change)["is_on"]
         )
@@ -90,7 +98,10 @@ class FarmClient:
         self._json("POST", f"{_P2P}/cluster/distrust", {"fingerprints": list(network_ids)})
 
     def allow_connections(self) -> None:
-        """Let the node open its firewall. It answers once a person has answered the system."""
+        """Ask the node to open this machine's firewall.
+
+        The call returns only after a person has answered the operating system's question.
+        """
         self._json("POST", f"{_P2P}/node/allow-connections", timeout_s=None)
 
     def change_when_done(self, node: str, change: Mapping[str, str]) -> None:
@@ -109,7 +120,7 @@ class FarmClient:
         return tuple(sorted(found, key=lambda one: (not one.here, one.name.casefold())))
 
     def worker_versions(self) -> list[str]:
-        """Return the software of all workers, also of those that are off."""
+        """Return the software and version of each worker, including workers that are off."""
         workers = self._json("GET", f"{_V3}/worker-mgt/workers").get("workers") or []
         return [str(worker.get("version", "")) for worker in workers]
 
@@ -128,7 +139,11 @@ class FarmClient:
         return tuple(str(folder) for folder in (*storage, *two_way) if folder)
 
     def newest_jobs(self, submitter: str, first_page: int) -> Iterator[answers.Job]:
-        """Yield a person's jobs; more than `first_page` only behind a job of a set."""
+        """Yield the jobs of `submitter`, newest first.
+
+        The first request lists `first_page` jobs. A further page is requested only after a page
+        with a job of a set, since the set may continue there.
+        """
         query = {"search": submitter, "order": "newest", "limit": first_page}
         while raw := self._json("GET", f"{_V3}/jobs?{urlencode(query)}").get("jobs"):
             own = [one for one in raw if one.get("submitter", submitter) == submitter]
@@ -141,7 +156,7 @@ class FarmClient:
         return answers.read_job(self._json("GET", f"{_P2P}/jobs/{job_id}?notices=all"))
 
     def whole_set(self, row: answers.Job) -> answers.Job:
-        with suppress(NotFound):  # an older node
+        with suppress(NotFound):  # Older nodes have no view of a set.
             return answers.with_view(row, self._json("GET", f"{_P2P}/sets/{row.set_id}/view"))
         return row
 
@@ -152,12 +167,16 @@ class FarmClient:
         return self._json("GET", f"{_P2P}/jobs/{job_id}/files")
 
     def with_changes(self, job: answers.Job) -> answers.Job:
-        """Return a job with whether its files have changed since it was submitted."""
+        """Return the job with `is_outdated` set if its files have changed since its submission."""
         found = self._json("GET", f"{_P2P}/jobs/{job.id}/changes")
         return replace(job, unchecked="", is_outdated=bool(found.get("causes")))
 
     def folder_contents(self, job_id: str) -> answers.FolderContents:
-        """Return within a second; a large folder is read on meanwhile."""
+        """Return what a job's output folder contains.
+
+        The node answers within a second. If the folder is large, the node keeps reading it for a
+        later answer.
+        """
         return answers.read_folder_contents(
             self._json("GET", f"{_P2P}/jobs/{job_id}/folder-contents?wait=1")
         )
@@ -166,16 +185,19 @@ class FarmClient:
         return answers.read_job_version(self._json("GET", f"{_P2P}/jobs/{job_id}/version"))
 
     def revert(self, job_id: str) -> str:
-        """Bring a job's results back into their folder; return what has happened, in words."""
+        """Bring a job's results back into their folder, and return a sentence on the outcome."""
         return str(self._json("POST", f"{_P2P}/jobs/{job_id}/revert", timeout_s=None)["sentence"])
 
     def save_scene(self, job_id: str) -> str:
-        """Save a copy of a job's .blend; return where, in words."""
+        """Save a copy of a job's .blend, and return a sentence that says where it is."""
         saved = self._json("POST", f"{_P2P}/jobs/{job_id}/scene-copy", timeout_s=None)
         return str(saved["sentence"])
 
     def newest_picture(self, job_id: str, *, pixels: bool = False) -> bytes:
-        """Return a JPEG, or with `pixels` a small PPM; b"" if there is no picture."""
+        """Return a job's newest picture as a JPEG, or with `pixels` as a small PPM.
+
+        The result is b"" if the job has no picture yet.
+        """
         info = self._json("GET", f"{_V3}/jobs/{job_id}/last-rendered")
         names = info.get("suffixes") or ()
         if not names:
@@ -184,12 +206,12 @@ class FarmClient:
         return self._call("GET", f"{info['base']}/{names[-1 if pixels else 0]}", headers=headers)
 
     def full_frame(self, task_id: str, frame: int) -> bytes:
-        """Return a task's frame in full size, as the page shows it."""
+        """Return a picture of a task's frame in full size, as the farm's page shows it."""
         found = self._json("GET", f"{_P2P}/tasks/{task_id}/pictures?frame={frame}")
         return self._call("GET", found["pictures"][0]["url"])
 
     def act(self, job_id: str, action: str, **body: str | int) -> None:
-        """Request "allow-cpu", "continue", "dismiss", or a "repair" of some `kind`."""
+        """Request an action on a job, such as "repair". `body` has the request's fields."""
         self._json("POST", f"{_P2P}/jobs/{job_id}/{action}", body or None)
 
     def set_status(self, job_id: str, status: str, reason: str) -> None:
@@ -200,7 +222,7 @@ class FarmClient:
         self._json("POST", f"{_P2P}/sets/{set_id}/setstatus", {"status": status, "reason": reason})
 
     def switch_on(self, job_id: str, setting: str) -> None:
-        """Render what is left of a job with a setting, and with its other overrides."""
+        """Enable a scene setting for the rest of a job, and keep the job's other overrides."""
         before = self._json("GET", f"{_P2P}/jobs/{job_id}").get("overrides") or {}
         overrides = {**before, setting: True}
         self._json("PUT", f"{_P2P}/jobs/{job_id}/overrides", {"overrides": overrides})
@@ -213,7 +235,10 @@ class FarmClient:
         self._json("POST", f"{_V3}/jobs/check", job)
 
     def submit(self, job: Mapping[str, Any], key: str) -> answers.Job:
-        """Submit a job whose files all machines can access. `key`: a UUID, the same for retries."""
+        """Submit a job whose files the farm can access already.
+
+        `key` is a UUID. A retry must pass the same key, so that it creates no second job.
+        """
         made = self._json("POST", f"{_V3}/jobs", job, headers={"Idempotency-Key": key})
         return answers.read_job(made)
 
@@ -224,10 +249,11 @@ class FarmClient:
         whole_folders: Sequence[str] = (),
         after: str = "",
     ) -> answers.Preflight:
-        """Check a saved scene's files with this machine's node.
+        """Let this machine's node check the files that a saved scene uses.
 
-        `profile`: what the scene needs of this Blender. `whole_folders`: those to copy completely.
-        `after`: the job that its job will wait for.
+        `profile` lists the add-ons and the colour configuration that the scene needs.
+        `whole_folders` are copied with everything in them. `after` is the id of a job that the new
+        job will wait for, and whose results do not count as missing.
         """
         body = {
             "blendfile": blendfile,
@@ -235,16 +261,18 @@ class FarmClient:
             "after": [after] if after else [],
             "whole_folders": list(whole_folders),
         }
-        # No time limit: the node may have to read many GB.
+        # There is no time limit, since the node may have to read many GB.
         raw = self._json("POST", f"{_P2P}/preflight", body, timeout_s=None)
         return answers.read_preflight(raw)
 
     def existing_output(self, **wanted: Any) -> answers.ExistingOutput:
         """Return which files exist in an output folder, and which of them the farm did not write.
 
-        If there are none of these, or with `replace`, the next job replaces what exists.
+        The request also permits the next job to replace the existing files, if the farm wrote all
+        of them or if `replace` is true.
         """
-        with suppress(NotFound):  # without a time limit, as files may have to be read
+        # The request has no time limit, since the node may have to read the files.
+        with suppress(NotFound):
             found = self._json("POST", f"{_P2P}/existing-output", wanted, timeout_s=None)
             return answers.ExistingOutput(
                 existing=[*found["existing"]],
@@ -252,22 +280,33 @@ class FarmClient:
                 keeps_others=bool(found.get("keeps_others")),
                 retouched=[*found.get("retouched", ())],
             )
-        return answers.ExistingOutput([], [])  # an older node delivers new frames beside old ones
+        # Older nodes lack this request. They deliver new frames beside the existing ones.
+        return answers.ExistingOutput([], [])
 
     def changed_frames(self, body: Mapping[str, Any]) -> answers.ChangedFrames:
-        """Compare a saved scene with its last version. `body`: as for its submission."""
-        with suppress(RequestRefused):  # an older node, or no frame can be kept
+        """Ask which frames of a saved scene differ from its last version.
+
+        `body` is the same as for the scene's submission.
+        """
+        # The node refuses if it is too old, or if no frame can be kept.
+        with suppress(RequestRefused):
             raw = self._json("POST", f"{_P2P}/changed-frames", body, timeout_s=None)
             return answers.read_changed_frames(raw)
         return answers.ChangedFrames()
 
     def begin_submission(self, body: Mapping[str, Any], key: str) -> answers.Submission:
-        """Start a submission with this machine's node. `key`: as for `submit`."""
+        """Start a submission with this machine's node.
+
+        A retry must pass the same `key`, so that it creates no second job.
+        """
         raw = self._json("POST", f"{_P2P}/submissions", body, headers={"Idempotency-Key": key})
         return answers.read_submission(raw)
 
     def submission(self, id_: str, wait_s: int) -> answers.Submission | None:
-        """Return the progress when it changes, or after `wait_s`; None after a node's restart."""
+        """Return a submission's progress as soon as it changes, or after `wait_s` at the latest.
+
+        The result is None if the node no longer knows the submission, as after a restart.
+        """
         path, headers = f"{_P2P}/submissions/{id_}", {"Prefer": f"wait={wait_s}"}
         with suppress(NotFound):
             raw = self._json("GET", path, headers=headers, timeout_s=wait_s + TIMEOUT_S)
@@ -301,7 +340,10 @@ class FarmClient:
         self._json("POST", f"{_P2P}/holdings", {"node": node, "held": held})
 
     def outputs(self, job_id: str, *, ranges: bool = False) -> Iterator[Mapping[str, Any]]:
-        """Yield a job's results; `ranges`: also those of which its images are made."""
+        """Yield a job's result files.
+
+        With `ranges`, the partial renders from which an image is merged are included.
+        """
         after: str | None = ""
         while after is not None:
             query = urlencode({"after": after} | ({"ranges": "true"} if ranges else {}))
@@ -333,7 +375,10 @@ class FarmClient:
         timeout_s: float | None = TIMEOUT_S,
         target: IO[bytes] | None = None,
     ) -> bytes:
-        """Return the body, or save it in `target`. Raises `NodeUnreachable`, `RequestRefused`."""
+        """Send one request, and return the answer's body or write it to `target`.
+
+        Raises `NodeUnreachable` or `RequestRefused`.
+        """
         all_headers = {"User-Agent": self.software, "From": quote(submitter()), **(headers or {})}
         if self.node.token:
             all_headers["Authorization"] = f"Bearer {self.node.token}"
@@ -347,7 +392,8 @@ class FarmClient:
             content = json.dumps(body).encode()
         try:
             with closing(self._connection(timeout_s)) as connection:
-                path = urlsplit(self.node.url).path.rstrip("/") + path  # a locked farm's link
+                # The link of a locked farm has its secret in a path, which must precede each route.
+                path = urlsplit(self.node.url).path.rstrip("/") + path
                 connection.request(method, quote(path, safe="/?=&%,:@+"), content, all_headers)
                 response = connection.getresponse()
                 if target is not None and response.status < 300:
@@ -373,7 +419,7 @@ class FarmClient:
         return refusal
 
     def _connection(self, timeout_s: float | None) -> http.client.HTTPConnection:
-        """Return a connection without a proxy: the farm is on the local network."""
+        """Return a connection that uses no proxy, since the farm is on the local network."""
         url = urlsplit(self.node.url)
         if not url.hostname:
             raise ValueError("the address has no machine name")
@@ -390,7 +436,7 @@ def _error_message(status: int, answer: bytes) -> str:
 
 
 def _describe(error: Exception) -> str:
-    """Return the system's message without the library's."""
+    """Return why a connection has failed, in plain words and without Python's error numbers."""
     if isinstance(error, socket.gaierror):
         return "there is no machine with this name"
     if isinstance(error, TimeoutError):

@@ -1,6 +1,6 @@
 """Finds this machine's node by its data folder, without using the network.
 
-The files `address` and `token` in that folder are for other programs of the same user.
+The node writes the files `address` and `token` there, for other programs of the same user.
 """
 
 from __future__ import annotations
@@ -23,15 +23,18 @@ from flamenco_p2p.system.node_search import (
 )
 
 PROGRAM = "flamenco-p2p"
-ORIGIN = Path(__file__).with_name("origin.json")  # in the add-on that a node has handed out
+# This file exists in an add-on that was downloaded from a node, and names that node.
+ORIGIN = Path(__file__).with_name("origin.json")
 DATA_DIR = "FLAMENCO_P2P_DATA_DIR"
 
 
 @dataclass(frozen=True)
 class Node:
     url: str
-    token: str = ""  # identifies this machine's user; "" for nodes elsewhere
-    id: str = field(default="", compare=False)  # of the only node that may answer; "": any
+    # The token proves that the caller is this machine's user. Empty for other machines' nodes.
+    token: str = ""
+    # Only the node with this id may answer. Empty if any node may.
+    id: str = field(default="", compare=False)
 
     @property
     def is_here(self) -> bool:
@@ -45,7 +48,10 @@ class Node:
 
 
 def own_node(environ: Mapping[str, str] = os.environ) -> Node | None:
-    """Return this machine's node if it runs, or ran until it was killed. Reads small files."""
+    """Return this machine's node, or None if its data folder has no address and token.
+
+    A node that was killed leaves these files behind, so the returned node may not be running.
+    """
     for folder in data_folders(environ):
         if (url := read_address(folder)) and (token := read_token(folder)):
             identity = _read_json(folder / NODE_FILE) or {}
@@ -54,20 +60,20 @@ def own_node(environ: Mapping[str, str] = os.environ) -> Node | None:
 
 
 def artists_blender(program: str, environ: Mapping[str, str] = os.environ) -> str:
-    """Return the program of this Blender, after telling this machine's node how it starts."""
+    """Tell this machine's node how the running Blender was started, and return `program`."""
     for folder in filter(read_address, data_folders(environ)) if program else ():
-        with suppress(OSError):  # most Blenders start without it
+        with suppress(OSError):  # Most Blenders also start without the script.
             save_start_script(folder, program, environ)
     return program
 
 
 def origin() -> Mapping[str, str]:
-    """Return `data_dir` and `url` of the node from which the add-on comes, as far as known."""
+    """Return `data_dir` and `url` of the node that handed out this add-on, as far as known."""
     return {key: str(value) for key, value in (_read_json(ORIGIN) or {}).items() if value}
 
 
 def recorded_program(environ: Mapping[str, str]) -> tuple[str, ...]:
-    """Return the command that last started a node here; () if there is none or it is gone."""
+    """Return the command that last started a node here; () if it is unknown or its file is gone."""
     for folder in data_folders(environ):
         command = _read_json(folder / "program")
         if isinstance(command, list) and command and Path(str(command[0])).exists():

@@ -13,20 +13,20 @@ from flamenco_p2p.rules.units import size_text
 from .answers import NO_CONNECTION, ChangedFrames, Job, Notice, Submission, Worker
 
 MAX_NAMES = 3
-MAX_WITH_CARDS = 2  # more names leave no room for graphics cards
-MAX_WORDS = 10  # of a line of state
+MAX_WITH_CARDS = 2  # With more names than this, a line has no room for graphics cards.
+MAX_WORDS = 10  # A status line in the panel has at most this many words.
 _MINUTE = 60
 
 
 def short_text(*texts: str) -> str:
-    """Return the first text that fits into a line of state, or else the start of the shortest."""
+    """Return the first text that fits into a status line, or else cut the shortest text."""
     parts = [text.removesuffix(".").split() for text in texts if text] or [[]]
     words = next((one for one in parts if len(one) <= MAX_WORDS), min(parts, key=len))
     return " ".join(words[:MAX_WORDS]) + "…" * (len(words) > MAX_WORDS)
 
 
 def workers_text(workers: Sequence[Worker]) -> str:
-    """Return who would render: "This machine and BOX-2 (RTX 4090)"."""
+    """Name the machines that are ready to render: "This machine and BOX-2 (RTX 4090)"."""
     awake = [one for one in workers if one.is_ready]
     names = ["This machine" if one.here else one.name for one in awake]
     if len(awake) <= MAX_WITH_CARDS:
@@ -38,7 +38,7 @@ def workers_text(workers: Sequence[Worker]) -> str:
 
 
 def absence_lines(workers: Sequence[Worker]) -> list[str]:
-    """Return why machines do not render: only a few, and first those that do not respond."""
+    """Return a sentence each for a few machines that are not ready, unresponsive machines first."""
     away = [one for one in workers if one.text and not one.is_ready]
     away.sort(key=lambda one: (one.state != "not responding", one.text == one.state))
     return [f"{one.name} is {one.text}." for one in away[:MAX_NAMES]]
@@ -67,7 +67,7 @@ def time_text(seconds: float) -> str:
 
 
 def clock_text(instant: str) -> str:
-    """Return an ISO time as a local one: "09:00", "Mon 09:00", "24 Dec 09:00"."""
+    """Format an ISO time as local time, with the day if needed: "09:00", "Mon 09:00"."""
     at = datetime.fromisoformat(f"{instant[:19]}+00:00" if instant[-1] == "Z" else instant)
     away = abs(at - datetime.now(at.tzinfo))  # noqa: TID251 -- Blender has no clock of the farm
     day = "" if away < timedelta(hours=20) else "%a " if away.days < 6 else "%d %b "
@@ -79,7 +79,8 @@ def job_text(job: Job) -> str:
     if job.state == NO_CONNECTION:
         return f"No connection, last seen at {job.progress}"
     if job.awaits_delivery and not job.members:
-        return job.progress  # it counts what is delivered, and leaves no room for the state
+        # The progress counts the delivered files here, and leaves no room for the state.
+        return job.progress
     return f"{job.state.capitalize()}{' (test)' if job.is_test else ''}, {job.progress}"
 
 
@@ -89,7 +90,8 @@ def job_notes(job: Job, *, is_submitting: bool = False) -> list[Notice]:
     notes = [
         replace(one, line=due) if due and one.code == codes.DEADLINE else one
         for one in job.notices
-        if not (job.in_folder.job_id and one.code == codes.FINAL_VIDEO)  # the folder tells better
+        # The output folder has its own, more exact notices on videos and retouches.
+        if not (job.in_folder.job_id and one.code == codes.FINAL_VIDEO)
         if not (job.in_folder.set_aside and one.code == SET_ASIDE)
         if one.topic != "speed-up" and not (is_submitting and one.code == codes.MISSING_JOBS)
     ]
@@ -113,7 +115,8 @@ def ended_text(job: Job) -> str:
     if job.status == "failed":
         return f"{job.title} has failed: {job.cause.text or job.progress}"
     if job.status == "completed" and not job.awaits_delivery:
-        # The message at its submission has said that frames are kept.
+        # The message at the submission said that frames are kept. If their check has failed since,
+        # this message must correct that.
         corrections = (one.line for one in job.notices if one.code in FAILED_CHECKS)
         return ". ".join((f"{job.title} is {job.state or 'done'}", *corrections))
     if job.deadline.is_in_danger:
@@ -122,9 +125,10 @@ def ended_text(job: Job) -> str:
 
 
 def current_job(jobs: Sequence[Job], submitted: str) -> Job | None:
-    """Return the job to show wherever the artist is: one that renders, or else the newest one.
+    """Return the job for the status bar: a job that is rendering, or else the newest job.
 
-    An ended job is shown only if it was `submitted` last in this Blender.
+    A job that has ended is returned only if its id is `submitted`, the last job that was submitted
+    from this Blender.
     """
     rendering = [job for job in jobs if job.state in ("rendering", NO_CONNECTION)]
     job = next(iter((*rendering, *jobs)), None)
@@ -154,7 +158,10 @@ def time_left_text(job: Job) -> str:
 
 
 def estimate_lines(changes: ChangedFrames) -> list[str]:
-    """Say what comparing the files has found. The submission may find more frames to keep."""
+    """Return lines on what has changed since the last version, and how much is left to render.
+
+    This is an estimate from comparing files. The submission may find more frames to keep.
+    """
     lines = [f"Since the last version, {join_names(changes.causes)}"] if changes.causes else []
     if changes.kept:
         total = counted(changes.count + changes.kept, "frame")

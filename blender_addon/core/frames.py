@@ -10,17 +10,17 @@ MIN_FRAMES_WITH_STEP = 4
 
 
 def frames_of(text: str) -> list[int]:
-    """Return the frames of a text in ascending order; none if it is invalid."""
+    """Return the frames of a text such as "1-3, 7" in ascending order; [] if it is invalid."""
     return [frame for span in _spans(text) for frame in span]
 
 
 def count_frames(text: str) -> int:
-    """Return the number of frames of a text; 0 if it is invalid."""
+    """Return how many frames a text such as "1-3, 7" names; 0 if the text is invalid."""
     return sum(map(len, _spans(text)))
 
 
 def frames_text(frames: Iterable[int]) -> str:
-    """Return the shortest text for frames, without negative ones."""
+    """Format frame numbers as a text such as "1-10, 30-60x3", leaving out negative frames."""
     remaining = sorted({frame for frame in frames if frame >= 0})
     parts, index = [], 0
     while index < len(remaining):

@@ -1,4 +1,7 @@
-"""Follows a job whose machines render one image together, and fetches its ranges as they come."""
+"""Follows a job in which several machines render one image together.
+
+Each machine renders ranges of the image's samples or rows, which are downloaded as they arrive.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,10 @@ POLL_S = 0.25
 
 @dataclass(frozen=True)
 class Growth:
-    """How far an image is. `files`: its ranges and denoised layers that are here, oldest first."""
+    """The progress of an image that the farm is rendering.
+
+    `files` are the partial renders and denoised layers that have been downloaded, oldest first.
+    """
 
     text: str = "Waiting for the farm"
     share: float = 0.0
@@ -47,9 +53,10 @@ def growth_text(job: Job, machines: int) -> str:
 def follow_image(
     client: FarmClient, job_id: str, folder: Path, reporter: ProgressReporter[Growth]
 ) -> Job:
-    """Save the ranges of an image in a folder until its job has ended; return the job.
+    """Download an image's partial renders into `folder` until its job ends, and return the job.
 
-    Raises `FarmError`. While the node is away or the farm elects a manager, this waits.
+    The function keeps waiting while the node is away or the farm elects a manager. It raises
+    `FarmError` for other failures.
     """
     machines = 0
 
@@ -90,7 +97,8 @@ def _fetch_ranges(
         try:
             with target.open("wb") as file:
                 client.download(output["url"], file)
-        except RequestRefused:  # its machine is lost; the job goes on without it
+        # The machine that has this file is gone, and the job goes on without the file.
+        except RequestRefused:
             continue
         growth = replace(growth, files=(*growth.files, target))
         reporter.report(growth)

@@ -1,6 +1,6 @@
-"""Job types as described by the farm. Invalid parts of a description are ignored.
+"""Reads the farm's descriptions of its job types, and ignores their invalid parts.
 
-They are cached in a file, so that the panel has them before the farm answers.
+The descriptions are cached in a file, so that the panel has them before the farm answers.
 """
 
 from __future__ import annotations
@@ -30,10 +30,11 @@ class Setting:
     limits: Mapping[str, Any] = field(default_factory=dict)
     expression: str = ""
     linkable: bool = False
-    link_description: str = ""  # what its value can follow in the scene
+    link_description: str = ""  # This says which value of the scene the setting can follow.
     shown: bool = True
     editable: bool = True
-    raw: Mapping[str, Any] = field(default_factory=dict)  # as received, for evaluating expressions
+    # The description is kept as the farm sent it, for evaluating expressions.
+    raw: Mapping[str, Any] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -41,7 +42,7 @@ class JobType:
     name: str
     label: str
     description: str
-    etag: str  # changes whenever the job type does
+    etag: str  # The tag changes whenever the job type changes.
     settings: tuple[Setting, ...]
 
     def setting(self, key: str) -> Setting | None:
@@ -98,7 +99,7 @@ def load_job_types(path: Path) -> tuple[JobType, ...]:
 
 
 def save_job_types(path: Path, raw: Mapping[str, Any]) -> None:
-    """Cache the farm's answer, if the file can be written."""
+    """Cache the farm's list of job types in a file, unless the file cannot be written."""
     temporary = path.with_name(f"{path.name}.{os.getpid()}")
     try:
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -1,4 +1,4 @@
-"""What keeps other machines away from this one or lets them in, as its node words it."""
+"""Reads the node's messages about firewalls and network trust, which the panel shows."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def read_obstacle(cluster: Mapping[str, Any]) -> NetworkObstacle | None:
 
 
 def read_first_network(cluster: Mapping[str, Any]) -> NetworkObstacle | None:
-    """Return the line about the network that a new node has trusted by itself."""
+    """Return the message about the network that a new node has trusted without asking, if any."""
     raw = cluster.get("first_network")
     return _read({**raw, "action": "distrust"}) if raw else None
 

@@ -1,4 +1,4 @@
-"""Opens a job's output folder, and finds the newest frame in it. Both may take long."""
+"""Opens a job's output folder, and finds the newest frame in it. Both may block for long."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ PICTURES = {
 
 
 def frames_folder(settings: Mapping[str, Any], output_folder: str) -> str:
-    """Return the folder of a job's frames on this machine; "" if unknown or elsewhere.
+    """Return the folder of a job's frames on this machine; "" if it is unknown or elsewhere.
 
-    `output_folder`: where the output files of a job with transferred files are delivered.
+    If the farm copies the job's files, `output_folder` is the folder to which it delivers results.
     """
     path = settings.get("render_output_path")
     if not isinstance(path, str):
@@ -33,7 +33,7 @@ def frames_folder(settings: Mapping[str, Any], output_folder: str) -> str:
 
 
 def open_folder(path: str) -> None:
-    """Open a folder in the file manager, or the next existing one above it."""
+    """Open a folder in the file manager. If it does not exist, open its nearest existing parent."""
     folder = next((one for one in (Path(path), *Path(path).parents) if one.is_dir()), None)
     if folder is None:
         raise FarmError(f"The folder {path} does not exist.")
@@ -50,10 +50,11 @@ def open_folder(path: str) -> None:
 
 
 def newest_frame(folder: str, pattern: str = "", results: Sequence[Mapping[str, Any]] = ()) -> str:
-    """Return the last saved picture in a folder or below it; "" if there is none.
+    """Return the most recently saved picture in a folder or below it; "" if there is none.
 
-    `pattern`: the path of a job's frames, with `#` for digits, if other frames are there, too.
-    `results`: the job's own files, if known. Frames of its other versions fit the pattern, too.
+    `pattern` is the path of a job's frames, with `#` for digits. With a pattern, only matching
+    files directly in `folder` count. Frames of the job's other versions match it too, so if the
+    job's `results` are given, only those files count.
     """
     delivered = (one for one in results if one.get("home") and not one.get("replaced"))
     paths = [Path(one.get("saved_as") or one["path"]) for one in delivered]

@@ -1,4 +1,4 @@
-"""Starts this machine's node: the installed one, else the one that the add-on brings along."""
+"""Starts this machine's node, from the installed program or else from the add-on's own copy."""
 
 from __future__ import annotations
 
@@ -28,20 +28,21 @@ from .farm_client import FarmClient
 from .find_node import PROGRAM, Node, data_folders, own_node, recorded_program
 from .network_obstacle import read_obstacle
 
-START_TIMEOUT_S = 300.0  # a virus scanner reads all of a new program
+START_TIMEOUT_S = 300.0  # The first start can be slow, as a virus scanner reads the whole program.
 MEETING_TIMEOUT_S = 10.0
 CHECK_EVERY_S = 0.2
 _SYSTEMS = {"win32": "Windows", "darwin": "macOS", "linux": "Linux"}
-# Without any argument, the Mac's app would open the page. Its script drops this one.
+# Without any argument, the Mac's app would open the farm's page. Its start script drops the "--".
 _NO_OPTIONS = ("--",) if sys.platform == "darwin" else ()
 
 Command = tuple[str, ...]
-_UNPACKED: Command = ()  # stands for the program in the user's folder, whichever version that is
+# The empty command stands for the program that is unpacked in the user's folder, in any version.
+_UNPACKED: Command = ()
 
 
 @dataclass(frozen=True)
 class Obstacle:
-    """Why the add-on cannot start a node here, and the way that works."""
+    """Why the add-on cannot start a node on this machine, and what the artist can do instead."""
 
     problem: str
     remedy: str
@@ -53,16 +54,20 @@ INTEL_MAC = Obstacle("This node does not run on Intel Macs.", "See the farm's pa
 
 @dataclass(frozen=True)
 class Setup:
-    """What this machine has for a node."""
+    """Whether the add-on can start, update or remove a node on this machine."""
 
     obstacle: Obstacle | None = None
-    is_unpacked: bool = False  # the node runs from the add-on's program, or did so last
-    is_outdated: bool = False  # and the add-on brings a newer one
+    # True if the node runs, or last ran, from the program that is unpacked in the user's folder.
+    is_unpacked: bool = False
+    is_outdated: bool = False  # True if the add-on carries a newer program than the unpacked one.
 
 
 def read_setup(blender: str = "", environ: Mapping[str, str] = os.environ) -> Setup:
-    """`blender`: the program of this Blender. Blocks."""
-    with suppress(OSError):  # folders vanish while a program is unpacked or removed
+    """Find out whether the add-on can start or update a node on this machine. This blocks.
+
+    `blender` is the path of the running Blender's executable.
+    """
+    with suppress(OSError):  # Folders may vanish while a program is being unpacked or removed.
         own_program.note_addon(environ)
         download, why_not = _download(blender, environ)
         commands = find_programs(environ)
@@ -76,7 +81,7 @@ def read_setup(blender: str = "", environ: Mapping[str, str] = os.environ) -> Se
 
 
 def _download(blender: str, environ: Mapping[str, str]) -> tuple[Path | None, Obstacle | None]:
-    """Return the add-on's download if it may run here, else why there is none."""
+    """Return the node's download that the add-on carries, or else the reason why it is unusable."""
     download, system = own_program.carried(), _SYSTEMS.get(sys.platform, sys.platform)
     if store := _store(blender, environ):
         return None, Obstacle(
@@ -94,19 +99,23 @@ def _download(blender: str, environ: Mapping[str, str]) -> tuple[Path | None, Ob
 
 
 def _store(blender: str, environ: Mapping[str, str]) -> str:
-    """Return the store that confines this Blender. A node would start, but stay inside."""
+    """Return the name of the app store whose sandbox confines this Blender, or "".
+
+    A node that such a Blender starts would be confined to the sandbox, too.
+    """
     if "/windowsapps/" in blender.lower().replace("\\", "/"):
         return "the Microsoft Store"
     if environ.get("FLATPAK_ID"):
         return "Flatpak"
-    return "Snap" if "blender" in environ.get("SNAP", "") else ""  # terminals are snaps, too
+    # `SNAP` may also be inherited from a terminal that is a snap, so it must name Blender.
+    return "Snap" if "blender" in environ.get("SNAP", "") else ""
 
 
 def find_programs(environ: Mapping[str, str] = os.environ) -> list[Command]:
     """Return the commands that may start a node, the likeliest first.
 
-    After a new installation in another place, parts of the old one may still exist, such as its
-    Python.
+    Some of them may fail: after a new installation in another place, parts of the old installation
+    may still exist, such as its Python.
     """
     path = environ.get("PATH", os.defpath)
     search_path = os.pathsep.join((path, str(Path.home() / ".local" / "bin")))
@@ -118,7 +127,7 @@ def find_programs(environ: Mapping[str, str] = os.environ) -> list[Command]:
 
 
 def installed_programs(environ: Mapping[str, str]) -> Iterator[tuple[Command, dict[str, str]]]:
-    """Yield the commands of `find_programs`, each with its variables. Nothing is unpacked."""
+    """Yield each command that may start a node, with its environment, and unpack nothing."""
     for command in find_programs(environ):
         if command != _UNPACKED:
             yield command, for_other_programs(environ)
@@ -127,7 +136,7 @@ def installed_programs(environ: Mapping[str, str]) -> Iterator[tuple[Command, di
 
 
 def _install_locations(environ: Mapping[str, str]) -> Iterator[Path]:
-    """Yield the programs of the installer for Windows and of the Mac's app, the newest first."""
+    """Yield the executables that the Windows installer or the Mac's app has left, newest first."""
     places: list[Path] = []
     if sys.platform == "win32":
         places = [user_folder(environ).parent / "Programs" / PROGRAM / f"{PROGRAM}.exe"]
@@ -145,14 +154,15 @@ def start_node(
     blender: str = "",
     farm: str = "",
 ) -> Node:
-    """Start a node and return it once it answers. Raises `FarmError` with its last message.
+    """Start a node on this machine, and return it once it answers.
 
-    It renders with the program `blender`. It joins the node at the address `farm`.
+    The node renders with the Blender executable `blender`, and joins the node at the address
+    `farm`. If it does not start, this raises `FarmError` with the node's last message.
     """
     download, why_not = _download(blender, environ)
     commands = [*find_programs(environ), *([_UNPACKED] if download else [])]
     if blender and commands:
-        with suppress(OSError):  # the node finds most Blenders by itself
+        with suppress(OSError):  # The node also finds most Blenders without this note.
             remember_blender(user_folder(environ), blender, environ)
     address = urlsplit(farm)
     joins = address.scheme == "http" and _may_join(download, environ)
@@ -168,7 +178,7 @@ def start_node(
                     continue
                 words = (*copy.command, *(options or _NO_OPTIONS))
                 node = _start(words, as_without_blender(environ), reporter)
-        except _NoAnswer:  # it runs, so no other one can
+        except _NoAnswer:  # The silent program is still running, so a second node could not start.
             raise
         except FarmError as error:
             reporter.check_stopped()
@@ -180,9 +190,11 @@ def start_node(
 
 
 def _may_join(download: Path | None, environ: Mapping[str, str]) -> bool:
-    """The add-on with a node names its farm at each start, as that may have been off at the first.
+    """Return whether the node is told at this start to join the farm that the add-on knows.
 
-    It does not bring back a node that has left its farm.
+    A new node always is. An add-on that carries the node's program repeats this at each start, as
+    the farm may have been off the first time. But it does not bring back a node that has left its
+    farm.
     """
 
     def has(name: str) -> bool:
@@ -192,12 +204,15 @@ def _may_join(download: Path | None, environ: Mapping[str, str]) -> bool:
 
 
 def describe_start(client: FarmClient, reporter: ProgressReporter[str], farm: str) -> str:
-    """Return whether a node that has just started is alone. `farm`: the address it was given."""
+    """Wait briefly for a new node to meet other machines, and return a sentence on the outcome.
+
+    `farm` is the address that the node was told to join, or "".
+    """
     reporter.report("Looking for other machines")
     for _ in range(int(MEETING_TIMEOUT_S / CHECK_EVERY_S)):
         try:
             cluster = client.cluster()
-        except NodeUnreachable:  # the panel tells if that lasts
+        except NodeUnreachable:  # The panel reports the lost connection if it lasts.
             break
         nodes = cluster.get("nodes") or ()
         if sum(bool(one.get("online")) for one in nodes) > 1:
@@ -211,7 +226,7 @@ def describe_start(client: FarmClient, reporter: ProgressReporter[str], farm: st
 
 
 class _NoAnswer(StartFailed):
-    """The program still runs."""
+    """The node's program was started and is still running, but it does not answer in time."""
 
 
 def _start(command: Command, environ: Mapping[str, str], reporter: ProgressReporter[str]) -> Node:

@@ -1,7 +1,8 @@
-"""The download that the add-on brings along, and its unpacked copy in the user's folder.
+"""Installs and removes the node's program, whose download the add-on may carry.
 
-The copy has its own Python, so the node needs neither this Blender nor the add-on's folder. The
-download installs itself, into the same place as without the add-on. Functions block.
+The unpacked copy in the user's folder has its own Python, so the node needs neither this Blender
+nor the add-on's folder. The download installs itself, into the same place as it does without the
+add-on. The functions here block.
 """
 
 from __future__ import annotations
@@ -49,7 +50,9 @@ from .errors import FarmError
 from .find_node import data_folders
 
 CARRIED = Path(__file__).parents[1] / "node"
-BUSY_TRIES, BUSY_PAUSE_S = 40, 0.25  # Windows keeps the files of a program that is ending
+# Renames and deletions are retried, since Windows locks the files of a program that is still
+# ending.
+BUSY_TRIES, BUSY_PAUSE_S = 40, 0.25
 _COMMITTED = "/flamenco_p2p/committed.txt"
 _DAMAGED = (zipfile.BadZipFile, tarfile.TarError, zlib.error, EOFError, ValueError)
 _INSTALLER = "/flamenco_p2p/distribution/installer.py"
@@ -58,28 +61,30 @@ _told: set[Path] = set()
 
 
 class NotRemoved(FarmError):
-    """The node could not hand over all that it has."""
+    """The node has refused its removal, as when it could not hand over all of its results."""
 
 
 @dataclass(frozen=True)
 class Unpacked:
     folder: Path
     command: tuple[str, ...]
-    download: Path | None  # the copy keeps this file, for other machines
+    download: Path | None  # The unpacked program keeps its download, to offer it to other machines.
 
 
 def carried() -> Path | None:
-    """Return the download in the add-on, for whichever system it is."""
+    """Return the node's download that the add-on carries, even if it is for another system."""
     return max(CARRIED.glob(DOWNLOADS), key=_version, default=None)
 
 
 def note_addon(environ: Mapping[str, str]) -> None:
-    """Tell a node that came with an add-on where this one lies, so that it notices its removal."""
+    """Record the add-on's folder, so that a node that came with it notices the add-on's removal."""
     if (programs := programs_folder(environ)) in _told or not programs_in(programs):
         return
-    _told.add(programs)  # only once: a later note could outlast the node's removal
+    # The folder is noted only once, since a later note could be left behind after the node's
+    # removal.
+    _told.add(programs)
     if program_from_addon(environ, data_folders(environ)) is not None:
-        with suppress(OSError):  # the node finds most add-ons by itself
+        with suppress(OSError):  # The node also finds most add-ons without the note.
             note_addon_folder(environ, CARRIED.parent)
 
 
@@ -88,7 +93,7 @@ def is_unpacked(command: tuple[str, ...], environ: Mapping[str, str]) -> bool:
 
 
 def unpacked(environ: Mapping[str, str]) -> Unpacked | None:
-    """Return the newest copy."""
+    """Return the newest unpacked copy of the node's program; None if there is none to start."""
     folder = max(programs_in(programs_folder(environ)), key=rank_of, default=None)
     if folder is None or not (command := start_command(folder)):
         return None
@@ -96,21 +101,23 @@ def unpacked(environ: Mapping[str, str]) -> Unpacked | None:
 
 
 def is_newer(download: Path, copy: Unpacked, environ: Mapping[str, str]) -> bool:
-    """Return whether a download is newer than the copy, and than the node's update of it."""
+    """Return whether a download is newer than the unpacked program and its updates."""
     if copy.download is not None and _identity(download) == _identity(copy.download):
         return False
     ranks = [rank_of(copy.folder)]
     for folder in data_folders(environ):
-        with suppress(OSError, ValueError, LookupError, TypeError):  # most have no update
+        # Most data folders have no update.
+        with suppress(OSError, ValueError, LookupError, TypeError):
             update = json.loads((folder / "updates" / "state.json").read_bytes())["current"]
             ranks.append((version_key(update["version"]), update["committed_s"]))
     return _rank(download) > max(ranks)
 
 
 def prepare(download: Path | None, environ: Mapping[str, str]) -> Unpacked | None:
-    """Return the copy to start. A newer download replaces it, and ends its node.
+    """Return the copy of the node's program to start, after installing `download` if needed.
 
-    An older one never does: it may not be able to read the node's data. Raises `FarmError`.
+    A newer download replaces the unpacked copy, and stops its node. An older download never does,
+    as it may be unable to read the node's data. Raises `FarmError`.
     """
     note_addon(environ)
     old = unpacked(environ)
@@ -140,7 +147,10 @@ def prepare(download: Path | None, environ: Mapping[str, str]) -> Unpacked | Non
 
 
 def _repairing_download(copy: Unpacked, carried: Path | None) -> Path | None:
-    """Return the newest zip that is not older than a damaged copy, and can install itself."""
+    """Return the newest zip that can repair a damaged copy of the program, or None.
+
+    The zip must contain the installer, and must not be older than the copy.
+    """
     kept = (*copy.folder.glob(DOWNLOADS), *Staging(copy.folder).program.glob(DOWNLOADS))
     for download in sorted(filter(None, (carried, *kept)), key=_rank, reverse=True):
         with suppress(OSError, *_DAMAGED), zipfile.ZipFile(download) as archive:
@@ -154,7 +164,8 @@ def _install_zip(download: Path, environ: Mapping[str, str]) -> None:
     """Unpack a zip, and let the program in it install itself."""
     place = user_folder(environ) / UNPACKED_FOLDER
     place.parent.mkdir(parents=True, exist_ok=True)
-    # On Windows, `mkdtemp` admits only the owner: the administrators, if Blender runs as one.
+    # `mkdtemp` will not do: on Windows, its folder admits only its owner, which is the group of
+    # administrators if Blender runs as an administrator.
     work = place.with_name(f"unpacking-{uuid.uuid4().hex[:8]}")
     make_folder(work)
     try:
@@ -169,14 +180,18 @@ def _install_zip(download: Path, environ: Mapping[str, str]) -> None:
         _run(command, INSTALL_COMMAND, str(new), str(place), environ=environ)
     finally:
         delete_tree(work, ignore_errors=True)
-    for other in place.parent.glob("unpacking-*"):  # another Blender may still install from it
+    # Only old leftovers are deleted, since another Blender may be installing from a recent folder.
+    for other in place.parent.glob("unpacking-*"):
         with suppress(OSError):
             if time.time() - other.stat().st_mtime > ABANDONED_AFTER_S:
                 delete_tree(other)
 
 
 def _is_whole(copy: Unpacked) -> bool:
-    """Virus scanners take single files away, and a power failure may leave empty ones."""
+    """Return whether an unpacked copy of the program is completely installed and undamaged.
+
+    Virus scanners take single files away, and a power failure may leave empty files.
+    """
     if Staging(copy.folder).ready.exists():
         return False
     if copy.download is None or copy.download.suffix != ".zip":
@@ -189,12 +204,15 @@ def _is_whole(copy: Unpacked) -> bool:
 
 def _stop(copy: Unpacked | None, environ: Mapping[str, str]) -> None:
     if copy is not None:
-        with suppress(FarmError):  # it does not run
+        with suppress(FarmError):  # `stop` fails if no node is running.
             _run(copy.command, "stop", environ=environ)
 
 
 def remove(environ: Mapping[str, str], *, lose_results: bool) -> None:
-    """Leave the farm, and delete node and program. Raises `NotRemoved`, `FarmError`."""
+    """Let this machine's node leave the farm, and delete the node's data and program.
+
+    Raises `NotRemoved` if the node refuses, and `FarmError` if its program cannot be deleted.
+    """
     options = ("--yes", "--lose-results") if lose_results else ("--yes",)
     if (copy := prepare(None, environ)) is not None:
         try:
@@ -202,7 +220,8 @@ def remove(environ: Mapping[str, str], *, lose_results: bool) -> None:
         except FarmError as error:
             raise NotRemoved("The node was not removed.", str(error)) from error
     folder = programs_folder(environ)
-    for _ in range(BUSY_TRIES):  # a program cannot delete itself on Windows
+    # On Windows a program cannot delete itself, so the add-on deletes it after it has ended.
+    for _ in range(BUSY_TRIES):
         with suppress(OSError):
             delete_versions(folder)
             own_files.delete(folder.parent, USER_FOLDER)
@@ -231,7 +250,10 @@ def _rank(download: Path) -> Rank:
 
 @functools.lru_cache(maxsize=8)
 def _committed_s(download: Path, _identity: object) -> int:
-    """Return the time of a download's commit, which orders the builds of a version; 0: unknown."""
+    """Return the time of the commit from which a download was built; 0 if it is unknown.
+
+    This time orders builds of the same version.
+    """
     with suppress(OSError, StopIteration, *_DAMAGED):
         if download.suffix == ".zip":
             with zipfile.ZipFile(download) as zipped:
@@ -239,7 +261,8 @@ def _committed_s(download: Path, _identity: object) -> int:
                     zipped.read(next(n for n in zipped.namelist() if n.endswith(_COMMITTED)))
                 )
         content = download.read_bytes()
-        packed = io.BytesIO(content[content.index(b"\x1f\x8b") :])  # behind its script
+        # The gzip archive follows a shell script in the same file.
+        packed = io.BytesIO(content[content.index(b"\x1f\x8b") :])
         with tarfile.TarFile.gzopen(None, fileobj=packed) as tar:
             file = tar.extractfile(next(one for one in tar if one.name.endswith(_COMMITTED)))
             return int(file.read()) if file else 0

@@ -1,7 +1,7 @@
-"""The report of a problem: what the add-on knows, and the selftest of the node's program.
+"""Makes a problem report from what the add-on knows, and from the selftest of the node's program.
 
-It is only saved. Each of its parts may be missing, since it is made when something is broken.
-Functions block.
+The report is only saved to a file, and never sent. Each of its parts may be missing, since it is
+made when something is broken. The functions here block.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from .watch import View
 SELFTEST_LIMIT_S = 900.0
 ENDING_LIMIT_S = 30.0
 LOG_LINES = 40
-_USAGE_ERROR = 2  # the exit status of a program that does not know an option
+_USAGE_ERROR = 2  # The program exits with this status if it does not know an option.
 
 
 @dataclass(frozen=True)
@@ -44,7 +44,10 @@ def make_report(
     start_error: FarmError | None,
     environ: Mapping[str, str] = os.environ,
 ) -> Report:
-    """Test this machine, and save the report. `blender`: facts about it, by their labels."""
+    """Run the selftest on this machine, and save a problem report.
+
+    `blender` maps labels to facts about the running Blender, which the report lists.
+    """
     data_folder = next((one for one in data_folders(environ) if (one / NODE_FILE).exists()), None)
     facts = {**blender, **_facts(view, start_error)}
     lines = ["# Report of a problem with the Render Farm add-on", ""]
@@ -71,7 +74,10 @@ def _facts(view: View, start_error: FarmError | None) -> dict[str, str]:
 
 
 def _selftest(data_folder: Path | None, environ: Mapping[str, str]) -> list[str]:
-    """Return the report of the first program that writes one, after the failures of the others."""
+    """Try the selftest of each installed program until one writes a report; return its lines.
+
+    The failures of the programs that were tried before it come first.
+    """
     lines: list[str] = []
     for command, variables in installed_programs(environ):
         variables |= {DATA_DIR: str(data_folder)} if data_folder else {}
@@ -79,7 +85,7 @@ def _selftest(data_folder: Path | None, environ: Mapping[str, str]) -> list[str]
             status, output, report = _run_selftest(command, variables, "--with-node")
             if report:
                 return [*lines, *report.splitlines()]
-            if status == _USAGE_ERROR:  # an older program
+            if status == _USAGE_ERROR:  # Older programs lack the option `--with-node`.
                 status, output, report = _run_selftest(command, variables)
         except FarmError as error:
             lines += ["## The selftest could not run", "", str(error), ""]
@@ -94,7 +100,10 @@ def _selftest(data_folder: Path | None, environ: Mapping[str, str]) -> list[str]
 def _run_selftest(
     command: Command, environ: Mapping[str, str], *options: str
 ) -> tuple[int, str, str]:
-    """Return the exit status, the output and the report; "" for none. Raises `FarmError`."""
+    """Run a program's selftest, and return its exit status, its output and its report.
+
+    The report is "" if the program wrote none. Raises `FarmError` if the program cannot start.
+    """
     with (
         tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder,
         tempfile.TemporaryFile() as output,
@@ -105,7 +114,8 @@ def _run_selftest(
         try:
             process.wait(SELFTEST_LIMIT_S)
         except subprocess.TimeoutExpired:
-            process.terminate()  # it then ends its node, and reports how far it has come
+            # The selftest then stops its node, and reports how far it has come.
+            process.terminate()
             with suppress(subprocess.TimeoutExpired):
                 process.wait(ENDING_LIMIT_S)
             process.kill()
@@ -144,7 +154,10 @@ def _save(text: str) -> Path:
 
 
 def _folders() -> Iterator[Path]:
-    """Yield the places for a report; browsers offer the first one for attachments."""
+    """Yield the folders in which to try saving a report.
+
+    Downloads is first, because browsers offer that folder for attachments.
+    """
     yield Path.home() / "Downloads"
     yield Path.home()
     yield Path(tempfile.gettempdir())

@@ -1,4 +1,7 @@
-"""Starts this program so that it outlives Blender, and says why it has failed. Functions block."""
+"""Starts the node's program so that it outlives Blender, and explains why a start has failed.
+
+The functions here block.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +15,12 @@ from typing import IO
 
 from .errors import FarmError
 
-# Windows' errors for a virus scanner, a group policy and Smart App Control; and the exit status of
-# a program whose library that has blocked.
+# Windows gives these errors if a virus scanner, a group policy or Smart App Control blocks a
+# program. `_BLOCKED_STATUS` is the exit status of a program if one of its libraries is blocked.
 _BLOCKING_ERRORS = (225, 1260, 4551)
 _BLOCKED_STATUS = 0xC0E90002
-_LIBRARY_FAILED = "DLL load failed"  # Python's words; Windows adds its own in the user's language
+# These words are Python's. The rest of the message is from Windows, in the user's language.
+_LIBRARY_FAILED = "DLL load failed"
 
 
 class Blocked(FarmError):
@@ -30,7 +34,7 @@ class Blocked(FarmError):
 def start(
     command: Sequence[str], output: IO[bytes], environ: Mapping[str, str]
 ) -> subprocess.Popen[bytes]:
-    """Start a command apart from Blender's session, folder and handles. Raises `FarmError`."""
+    """Start a command without Blender's session, working folder and handles. Raises `FarmError`."""
 
     def with_flags(flags: int) -> subprocess.Popen[bytes]:
         return subprocess.Popen(  # noqa: S603 -- this program
@@ -42,7 +46,8 @@ def start(
         flags = 0
         if sys.platform == "win32":
             flags = subprocess.CREATE_NEW_PROCESS_GROUP | subprocess.CREATE_NO_WINDOW
-            with suppress(PermissionError):  # Blender's job object may forbid leaving it
+            # Blender may run in a Windows job object that processes must not leave.
+            with suppress(PermissionError):
                 return with_flags(flags | subprocess.CREATE_BREAKAWAY_FROM_JOB)
         return with_flags(flags)
     except OSError as error:
@@ -52,14 +57,17 @@ def start(
 
 
 def run(command: Sequence[str], environ: Mapping[str, str]) -> None:
-    """Run a command to its end. Raises `FarmError` with its last message."""
+    """Run a command to its end. If it fails, raise `FarmError` with its last line of output."""
     with tempfile.TemporaryFile() as output:
         if status := start(command, output, environ).wait():
             raise FarmError(last_message(output, status) or f"It ended with the status {status}.")
 
 
 def last_message(output: IO[bytes], status: int) -> str:
-    """Return the last line of a program that has failed. Raises `Blocked`."""
+    """Return the last line that a failed program has printed.
+
+    Raises `Blocked` if the output or the exit status shows that Windows has blocked a file.
+    """
     output.seek(0)
     text = output.read().decode("utf-8", "replace").strip()
     if status == _BLOCKED_STATUS or _LIBRARY_FAILED in text:

@@ -1,4 +1,4 @@
-"""The button that fixes a failed or waiting job, and the jobs that newer ones replace."""
+"""Chooses the job that the panel shows, the button that fixes a job, and the jobs to replace."""
 
 from __future__ import annotations
 
@@ -21,21 +21,22 @@ _CHANGES = {
 
 
 def remedy_for(job: Job) -> str:
-    """Return the change that carries out a job's next action; "" if the panel has no button."""
+    """Return the request that carries out a job's suggested action; "" if no button offers it."""
     return _CHANGES.get(job.action.kind, "")
 
 
 def job_to_speed_up(jobs: Sequence[Job], blendfile: str, scene: str) -> Job | None:
-    """Return the newest job of a scene, if it is faster with another setting.
+    """Return the newest job of a scene, if the farm has found a setting that renders it faster.
 
-    The gain of an earlier job says nothing: the scene may have changed.
+    Earlier jobs do not count, since the scene may have changed after them.
     """
     job = next((one for one in jobs if is_of_scene(one, blendfile, scene)), None)
     return job if job and job.speed_ups else None
 
 
 def is_of_scene(job: Job, blendfile: str, scene: str) -> bool:
-    path, name = PurePath(blendfile), PurePath(str(job.settings.get("blendfile"))).name  # of a copy
+    # The job's path may lead to a copy of the .blend, so only the file's name is compared.
+    path, name = PurePath(blendfile), PurePath(str(job.settings.get("blendfile"))).name
     source = job.metadata.get("project"), name, job.settings.get("scene", scene)
     return source == (path.parent.name, path.name, scene)
 
@@ -53,10 +54,10 @@ def is_of_shot(job: Job, blendfile: str, scene: str) -> bool:
 
 
 def main_job(jobs: Sequence[Job], blendfile: str, scene: str, submitted: str) -> Job | None:
-    """Return the job that the panel is about. `jobs`: the newest first.
+    """Return the job that the panel shows in full. `jobs` must be ordered newest first.
 
-    That is the newest one of the open shot, or the one that was just `submitted` from this Blender.
-    Without either, it is one that still renders or needs the artist.
+    It is the newest job that belongs to the open shot or has the id `submitted`, the last job from
+    this Blender. Without such a job, it is one that is unfinished or needs the artist.
     """
     own = [
         one for one in jobs if any(is_of_scene(at, blendfile, scene) for at in one.members or [one])
@@ -77,21 +78,26 @@ def main_job(jobs: Sequence[Job], blendfile: str, scene: str, submitted: str) ->
 
 
 def replaced_tests(jobs: Sequence[Job], new: NewJob) -> list[Job]:
-    """Return the waiting tests that a new job replaces; an image or a script replaces none."""
+    """Return the test renders awaiting approval that a new job of the same scene replaces.
+
+    A job for a single image or a script replaces no test.
+    """
     if new.job_type in (IMAGE_JOB_TYPE, "single-image-render", SCRIPT_JOB_TYPE):
         return []
     return [job for job in jobs if job.awaits_approval and _scene_of(job) == _scene_of(new)]
 
 
 def superseded_job(jobs: Sequence[Job]) -> Job | None:
-    """Return an unfinished job whose files the newest one saves, too."""
+    """Return an unfinished job whose files the newest job will all write again, if there is one."""
     if not jobs or (new := jobs[0]).status in ("failed", "canceled") or new.members:
         return None
     for old in jobs[1:]:
         is_wanted = old.status in ("active", "queued") and not old.members
         if is_wanted and new.folder and _destination_of(old) == _destination_of(new):
             own, later = (frames_of(str(one.settings.get("frames"))) for one in (old, new))
-            if len(own) == old.total and {*own} <= {*later}:  # else frames were added
+            # If the totals differ, frames were added to the old job, and its settings do not list
+            # them.
+            if len(own) == old.total and {*own} <= {*later}:
                 return old
     return None
 
@@ -106,6 +112,9 @@ def _scene_of(job: Job | NewJob) -> tuple[object, ...]:
 
 
 def earlier_versions(jobs: Sequence[Job]) -> list[Job]:
-    """Return the ended jobs that have a later version of their scene and type. Newest first."""
+    """Return the ended jobs that a newer job of the same shot, scene and type has followed.
+
+    `jobs` and the result are ordered newest first.
+    """
     series = [(job.shot or job.name, _scene_of(job)[1:], job.type, not job.members) for job in jobs]
     return [job for at, job in enumerate(jobs) if job.has_ended and series[at] in series[:at]]

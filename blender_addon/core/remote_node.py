@@ -36,10 +36,13 @@ from .errors import FarmError, NodeUnreachable
 from .farm_client import FarmClient
 from .own_node import read_setup
 
-RESULTS_FOLDER = "output.folder"  # in a job's metadata: where this machine saves its results
+# This key in a job's metadata names the folder in which the add-on saves the job's results.
+RESULTS_FOLDER = "output.folder"
 PACKING_LIMIT_S = 1800.0
 _INVALID = re.compile(r'[<>:;"|?*\\{}\x00-\x1f\x7f]')
-Uploads = dict[str, tuple[str, dict[str, Any]]]  # by scene: its name on the farm, and the manifest
+# The keys are paths of uploaded .blend files. Each value has the file's name on the farm, and a
+# reference to its manifest.
+Uploads = dict[str, tuple[str, dict[str, Any]]]
 
 
 def packed_job(
@@ -49,9 +52,10 @@ def packed_job(
     reporter: ProgressReporter[answers.Submission],
     uploads: Uploads,
 ) -> dict[str, Any]:
-    """Upload a job's scene, and return the job for the farm. Raises `FarmError`.
+    """Pack and upload a job's scene, and return the job with paths that are valid on the farm.
 
-    `blender`: the program that packs the scene. `uploads`: those of earlier jobs of its set.
+    `blender` is the executable that packs the scene. `uploads` remembers the scenes that earlier
+    jobs of the same set have uploaded. Raises `FarmError`.
     """
     settings = dict(job["settings"])
     scene = str(settings["blendfile"])
@@ -61,7 +65,9 @@ def packed_job(
     output = str(settings.get("render_output_root") or "")
     settings = _portable(settings, {scene: f"{{checkout}}/{name}"}, output)
     if settings.get("skipped_frames"):
-        settings["fps"] = 0  # no preview video: it would lack these frames, which stay here
+        # This turns off the preview video, which would lack the skipped frames: only this machine
+        # has them.
+        settings["fps"] = 0
     metadata = {**job["metadata"], RESULTS_FOLDER: output}
     return {**job, "settings": settings, "metadata": metadata, "storage": {"files": storage}}
 
@@ -99,7 +105,7 @@ def _pack(blender: str, scene: str, target: Path) -> None:
         raise FarmError("Blender could not pack the scene.", _start_here(blender)) from error
     listed = next(line for line in done.stdout.splitlines() if line.startswith(NOT_PACKED))
     if outside := json.loads(listed.removeprefix(NOT_PACKED)):
-        name = Path(outside[0]).name  # Blender lists a disk cache with an empty path
+        name = Path(outside[0]).name  # Blender lists a disk cache with an empty path.
         what = f"“{name}”" if name else "The disk cache of a simulation"
         raise FarmError(f"{what} cannot be packed into the scene.", _start_here(blender))
 
@@ -133,7 +139,11 @@ def _portable(settings: Mapping[str, Any], files: Mapping[str, str], output: str
 
 
 class _Fetched(NamedTuple):
-    """How far a job's results are, as of a `_progress` of the job. `trouble`: a sentence."""
+    """How many of a job's results remain to be downloaded.
+
+    `progress` is the job's progress at the time of that count. `trouble` is a sentence on the last
+    failure, or "".
+    """
 
     progress: tuple[int, str] = (0, "")
     missing: int = 0
@@ -141,15 +151,21 @@ class _Fetched(NamedTuple):
 
 
 class Results:
-    """Fetches in a thread of its own, so that the panel stays up to date."""
+    """Downloads the results of jobs from a node on another machine.
+
+    The downloads run in a thread of their own, so that the panel stays up to date.
+    """
 
     def __init__(self) -> None:
         self._work: Background[None, None] | None = None
-        self._fetched: defaultdict[str, _Fetched] = defaultdict(_Fetched)  # by job
+        self._fetched: defaultdict[str, _Fetched] = defaultdict(_Fetched)  # The keys are job ids.
         self.is_behind = False
 
     def update(self, client: FarmClient, rows: Sequence[Job]) -> tuple[Job, ...]:
-        """Fetch new results, unless that is going on; return the rows with what they lack."""
+        """Start downloading new results, and return the jobs with their counts of missing files.
+
+        No second download starts while one is running.
+        """
         due = [] if client.node.is_here else [*filter(self._is_due, _jobs_in(*rows))]
         self.is_behind = bool(due)
         if due and (self._work is None or self._work.done):
@@ -179,11 +195,14 @@ class Results:
                 try:
                     _save(client, url, target)
                     missing -= 1
-                except (FarmError, OSError) as error:  # perhaps only this file's machine is off
+                # The other files are still tried, as perhaps only the machine with this file is
+                # off.
+                except (FarmError, OSError) as error:
                     failure = _trouble_text(error, folder)
                     if isinstance(error, NodeUnreachable):
                         break
-                trouble = failure  # that of the last round is over
+                # From here on, the error of the previous round is no longer shown.
+                trouble = failure
             self._fetched[job.id] = _Fetched(_progress(job), missing, failure)
 
 
@@ -196,14 +215,15 @@ def _jobs_in(*rows: Job) -> list[Job]:
 
 
 def _unsaved(outputs: Iterable[Mapping[str, Any]], folder: Path) -> list[tuple[str, Path]]:
-    """Return the address and the place of each result that is not in the folder yet."""
+    """Return the URL and the local path of each result that is not in the folder yet."""
     found = []
     for output in sorted(outputs, key=itemgetter("at")):
         path = PurePosixPath(output["path"])
         if path.is_absolute() or ".." in path.parts:
-            continue  # never write outside of the folder
+            continue  # A result must never be written outside of the output folder.
         if path.parent.name.endswith(VIDEO_FRAMES):
-            continue  # Blender leaves only the video
+            # These frames only serve to make a video, and Blender itself would not leave them.
+            continue
         target = folder / (escaped(str(path)) if os.name == "nt" else path)
         with suppress(OSError):
             if target.stat().st_mtime * 1000 >= output["at"]:
@@ -214,7 +234,8 @@ def _unsaved(outputs: Iterable[Mapping[str, Any]], folder: Path) -> list[tuple[s
 
 def _save(client: FarmClient, url: str, target: Path) -> None:
     target.parent.mkdir(parents=True, exist_ok=True)
-    # `mkstemp` would make the file private. After a leading dot, Samba may keep it hidden.
+    # `mkstemp` would make the file private. The name has no leading dot, since Samba may keep such
+    # a file hidden after its rename.
     part = target.with_name(f"{secrets.token_hex(4)}.part")
     try:
         with part.open("xb") as file:
@@ -226,7 +247,8 @@ def _save(client: FarmClient, url: str, target: Path) -> None:
 
 
 def _trouble_text(error: FarmError | OSError, folder: Path) -> str:
-    cause = error.__cause__  # a download takes a full disk for a broken connection
+    # The client reports a full disk during a download as a broken connection.
+    cause = error.__cause__
     if isinstance(cause, OSError) and cause.errno in (errno.ENOSPC, errno.EDQUOT):
         error = cause
     if isinstance(error, OSError):

@@ -10,11 +10,15 @@ from flamenco_p2p.rules.jobs.plain_views import set_view_of
 
 from .answers import Job, with_view
 
-ENOUGH_JOBS = 100  # no further row begins after so many, as they are listed every second
+# No further row begins after this many jobs, since the list is requested every second.
+ENOUGH_JOBS = 100
 
 
 def grouped(jobs: Iterable[Job], max_rows: int) -> list[list[Job]]:
-    """Return the jobs of each row. All are newest first."""
+    """Group jobs into the panel's rows, where the jobs of a set share one row.
+
+    The jobs and the rows are ordered newest first.
+    """
     rows: dict[str, list[Job]] = {}
     for count, job in enumerate(jobs):
         key = job.set_id or job.id
@@ -30,12 +34,15 @@ def pictured(jobs: Sequence[Job]) -> Job:
 
 
 def first_late(jobs: Sequence[Job]) -> Job:
-    """Return the job whose deadline the row shows. An offer of samples is for that job alone."""
+    """Return the job of a set whose deadline the set's row shows: the oldest one in danger.
+
+    An offer of fewer samples applies to that job alone.
+    """
     return next((job for job in reversed(jobs) if job.deadline.is_in_danger), jobs[0])
 
 
 def set_row(jobs: Sequence[Job]) -> Job:
-    """Return a set as a job with the id of its newest one."""
+    """Combine the jobs of a set into one `Job` record, which has the id of the newest job."""
     paths = [str(job.settings.get("render_output_path", "")) for job in jobs]
     row = replace(
         jobs[0],
@@ -48,14 +55,15 @@ def set_row(jobs: Sequence[Job]) -> Job:
         failed=sum(job.status == "failed" for job in jobs),
         ended=max(job.ended for job in jobs),
         is_test=any(job.is_test for job in jobs),
-        settings={"render_output_path": paths[0][: shared_length(paths)]},  # for its folder
+        # The common start of the jobs' output paths gives the set's folder.
+        settings={"render_output_path": paths[0][: shared_length(paths)]},
         deadline=first_late(jobs).deadline,
     )
     return with_view(row, set_view_of(row.listed))
 
 
 def with_expected_jobs(row: Job) -> Job:
-    """Return the row of a set that is being submitted: it has not ended with its first jobs."""
+    """Show a set as being submitted if its first jobs have ended before the others have arrived."""
     if len(row.members) >= row.set_size or not row.has_ended:
         return row
     return replace(row, status="under-construction", state="being submitted")

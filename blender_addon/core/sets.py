@@ -31,7 +31,10 @@ UPDATE = "Update the machines on the farm's page, under Machines."
 
 
 def request_for_combination(request: JobRequest, name: str, one: Combination) -> JobRequest:
-    """`request`: for the combination's scene. `name`: of the set."""
+    """Return the request for one combination of scene, camera, view layer and variant.
+
+    `request` is the plain request for the combination's scene, and `name` is the set's name.
+    """
     own = {key: value for key, value in one.settings.items() if key in request.settings}
     if (output := request.output) is not None and output.extension:
         output = replace(output, extension=own.get("image_file_extension", output.extension))
@@ -48,7 +51,10 @@ def request_for_combination(request: JobRequest, name: str, one: Combination) ->
 def submit_set(
     client: FarmClient, name: str, requests: Sequence[JobRequest], reporter: Reporter
 ) -> str:
-    """Submit all jobs, and return the id of the last. After a `FarmError` there is none."""
+    """Submit all jobs of a set, and return the id of the last one.
+
+    If a job fails with `FarmError`, the jobs that were submitted before it are deleted again.
+    """
     for request in _as_set(name, requests):
         reporter.check_stopped()
         try:
@@ -82,7 +88,11 @@ def _as_set(name: str, requests: Sequence[JobRequest]) -> Sequence[JobRequest]:
 
 
 def _for_missing_frames(client: FarmClient, requests: Sequence[JobRequest]) -> list[JobRequest]:
-    """Leave out the jobs that have all their frames; ask once about all files in the way."""
+    """Return the requests of the jobs that still have frames to render.
+
+    If jobs would replace the artist's files, one `FramesExist` is raised for all of them, so that
+    the artist is asked only once.
+    """
     left = []
     in_the_way: list[str] = []
     of_farm = 0
@@ -101,7 +111,7 @@ def _for_missing_frames(client: FarmClient, requests: Sequence[JobRequest]) -> l
 
 
 def _delete(client: FarmClient, jobs: Sequence[str]) -> None:
-    with suppress(FarmError):  # those that stay are listed in the panel
+    with suppress(FarmError):  # The panel lists any job that could not be deleted.
         for job in jobs:
             client.delete_job(job)
 
@@ -109,7 +119,11 @@ def _delete(client: FarmClient, jobs: Sequence[str]) -> None:
 def submit_files(
     client: FarmClient, wanted: Mapping[str, Any], reporter: Reporter
 ) -> tuple[str, str, list[str]]:
-    """Let the node submit saved files. Return the last job or "", a summary, and the problems."""
+    """Let this machine's node submit saved .blend files.
+
+    Returns the id of the last job ("" if there is none), a summary, and a sentence for each
+    problem.
+    """
     if not client.node.is_here:
         raise FarmError(
             "Submitting saved files needs a node here.", "Add this machine to the farm."

@@ -39,13 +39,13 @@ from .formatting import counted, join_names
 from .frames import frames_of, frames_text
 from .remote_node import Uploads, packed_job
 
-POLL_S = 1  # a click on Cancel takes effect within this time
+POLL_S = 1  # A click on Cancel takes effect within this time.
 RETRY_FOR_S = 20.0
 Reporter = ProgressReporter[answers.Submission]
 
 
 class FilesMoved(FarmError):
-    """The scene lacks files, all of which the node has found elsewhere."""
+    """Files of the scene are missing, but the node has found all of them in other places."""
 
     def __init__(self, problems: Sequence[answers.Problem]) -> None:
         more = f"{len(problems) - 1} more were moved, too." if problems[1:] else ""
@@ -61,7 +61,11 @@ class FramesExist(FarmError):
     """The job would replace files that the farm did not make. The artist has to agree."""
 
     def __init__(self, paths: Sequence[str], noun: str, of_farm: int, retouches: str = "") -> None:
-        """`paths`: without the files that `retouches` names."""
+        """Word the question about the files that would be replaced.
+
+        `paths` are the artist's files, except for retouches, which the sentence `retouches`
+        describes. `of_farm` counts the files of earlier jobs that would be replaced, too.
+        """
         super().__init__(f"{retouches} {_replacing_text(paths, noun, of_farm)}".strip())
         self.paths, self.of_farm = paths, of_farm
 
@@ -77,7 +81,7 @@ def _replacing_text(paths: Sequence[str], noun: str, of_farm: int) -> str:
 
 
 class NoFrameMissing(FarmError):
-    """Without *Overwrite*, the job would render nothing."""
+    """All frames exist and *Overwrite* is off, so the job would render nothing."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -85,16 +89,24 @@ class JobRequest(NewJob):
     """The job to submit. Its settings are complete, with paths on this machine."""
 
     blendfile: str
-    missing_ok: bool = False  # submit it without missing files
-    profile: Mapping[str, Any] = field(default_factory=dict)  # what it needs of this Blender
-    whole_folders: tuple[str, ...] = ()  # to copy with everything in them
-    output: SceneOutput | None = None  # if the frames are saved where Blender would save them
-    replace: bool = False  # the artist agrees that frames there are replaced
-    blender: str = ""  # the running program
-    recipe: Mapping[str, Any] = field(default_factory=dict)  # see `wire.submissions.Recipe`
-    gpu: bool | None = None  # whether it is set to GPU with its overrides; None: as in the file
-    only_frames: str = ""  # the others are kept from the last version
-    changed_frames: bool = False  # the node finds these frames
+    missing_ok: bool = False  # True if the job is submitted even though files are missing.
+    # The profile lists the add-ons and the colour configuration that the scene needs.
+    profile: Mapping[str, Any] = field(default_factory=dict)
+    whole_folders: tuple[str, ...] = ()  # These folders are copied with everything in them.
+    # None unless the frames are saved where Blender would save them.
+    output: SceneOutput | None = None
+    replace: bool = False  # True if the artist agrees that existing frames are replaced.
+    blender: str = ""  # This is the path of the running Blender's executable.
+    # The recipe records the artist's choices, for submitting the file again; see
+    # `wire.submissions.Recipe`.
+    recipe: Mapping[str, Any] = field(default_factory=dict)
+    # True if the job renders on the GPU once its overrides are applied. None leaves that to the
+    # file.
+    gpu: bool | None = None
+    # If set, only these frames are rendered, and the others are kept from the last version.
+    only_frames: str = ""
+    # True if the node finds the changed frames, and only those are rendered.
+    changed_frames: bool = False
 
     def body(self, submitter: str) -> dict[str, Any]:
         job = super().body(submitter)
@@ -122,16 +134,18 @@ class JobRequest(NewJob):
 def submit_scene(
     client: FarmClient, request: JobRequest, reporter: Reporter, uploads: Uploads | None = None
 ) -> str:
-    """Submit a job and return its id. Raises `FarmError`; after `Stopped` there is no job.
+    """Submit a job, and return its id.
 
-    Requests are repeated with the same key, so that there is only one job.
+    Retries use the same idempotency key, so that they create only one job. Raises `FarmError`. If
+    the artist cancels, it raises `Stopped` and leaves no job behind.
     """
     key, uploads = str(uuid.uuid4()), {} if uploads is None else uploads
     if client.node.is_here:
         job_id = run_blocking(_submit_here(client, request, key, reporter))
     else:
         job_id = run_blocking(_submit_elsewhere(client, request, key, reporter, uploads))
-    if reporter.stop_requested.is_set():  # while the last answer was on its way
+    # The artist has canceled while the node's last answer was on its way.
+    if reporter.stop_requested.is_set():
         client.delete_job(job_id)
         raise Stopped
     return job_id
@@ -176,7 +190,10 @@ def _revoke(client: FarmClient, id_: str) -> None:
 async def _submit_elsewhere(
     client: FarmClient, request: JobRequest, key: str, reporter: Reporter, uploads: Uploads
 ) -> str:
-    """Submit without a node on this machine; the scene is uploaded if it is in no shared folder."""
+    """Submit a job to a node on another machine, and return the job's id.
+
+    The scene is packed and uploaded, unless it is in a folder that all machines share.
+    """
     folders = client.shared_folders(platform.system().lower())
     is_shared = any(_is_below(request.blendfile, folder) for folder in folders)
     job = request.body(submitter())
@@ -201,7 +218,7 @@ async def _submit_elsewhere(
 
 
 def _retry(client: FarmClient, reporter: Reporter) -> Retry:
-    """Repeat requests while the node restarts or the farm elects a manager."""
+    """Return a `Retry` that repeats requests while the node restarts or a manager is elected."""
     pauses_s = [RETRY_S] * int(RETRY_FOR_S / RETRY_S)
     return Retry(_is_temporary, lambda: pauses_s, partial(client.pause, reporter))
 
@@ -228,9 +245,11 @@ def _is_below(path: str, folder: str) -> bool:
 
 
 def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
-    """Return the request for the frames to render, with what exists ready to be replaced.
+    """Check the scene's output folder, and return the request for the frames to render.
 
-    As in Blender, frames that exist are not rendered without *Overwrite*. Raises `FramesExist`.
+    As in Blender, existing frames are left out if *Overwrite* is off. Files that the job will
+    replace are prepared for that. Raises `FramesExist` if the artist has to agree first, and
+    `NoFrameMissing` if nothing is left to render.
     """
     output = request.output
     if output is None:
@@ -271,16 +290,22 @@ def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
             retouches_text(seen.retouched, frames),
         )
     if found and not request.replace and "overwrite" not in request.settings:
-        # The job's type lacks that setting, so its results replace only what is released.
+        # This job type has no `overwrite` setting, so its results replace existing files only after
+        # an explicit request.
         look(names=[*paths], replace=True, passes=passes)
     if not keeps_others:
-        unseen = sorted({*passes} - {*found})  # older nodes ignore passes in a shared folder
+        # Older nodes do not report passes in a shared folder, so all unreported passes are
+        # protected.
+        unseen = sorted({*passes} - {*found})
         _protect(Path(output.folder, name) for name in (*others, *unseen))
     return request
 
 
 def _protect_from_older_workers(client: FarmClient, request: JobRequest) -> None:
-    """Do what a node does when it submits a job in a shared folder."""
+    """Back up the artist's files in a shared folder, if an older worker could overwrite them.
+
+    A node does this when it submits a job. Without a node on this machine, the add-on has to.
+    """
     frames = frames_of(str(request.settings.get("frames", "")))
     paths = [*filter(os.path.lexists, overwritten_files(request.settings, frames))]
     if paths and not all(map(is_careful_worker, client.worker_versions())):
@@ -299,19 +324,25 @@ def _protect(paths: Iterable[str | Path]) -> None:
 
 
 def files_of(output: SceneOutput, settings: Mapping[str, Any]) -> OutputFiles:
-    """`output` supplies the settings that the job's type lacks."""
+    """Return the files that a job with these settings will write.
+
+    `output` supplies the settings that the job's type lacks.
+    """
     frames = frames_of(str(settings.get("frames", "")))
     own = {key: settings.get(key, value) for key, value in output.settings.items()}
     return output_files(own | {"image_file_extension": output.extension}, frames)
 
 
 def placeholders_text(request: JobRequest) -> str:
-    """Name the empty files that count as frames, and the way out; "" if there are none. Blocks."""
+    """Return a warning about empty files that are skipped as existing frames, or "".
+
+    The warning also says how to get these frames rendered. This function blocks on the disk.
+    """
     output, empty = request.output, []
     if output is None or output.overwrite:
         return ""
     for path in map(Path, files_of(output, request.settings).frames):
-        with suppress(OSError):  # it is missing, and is rendered
+        with suppress(OSError):  # A missing frame is rendered, and needs no warning.
             if not path.stat().st_size:
                 empty.append(f"“{path.name}”")
     verb, them = ("were", "them") if empty[1:] else ("was", "it")
@@ -322,7 +353,11 @@ def placeholders_text(request: JobRequest) -> str:
 def _existing_output_here(
     *, folder: str, names: list[str], passes: list[str], replace: bool, overwrites: bool, **_: str
 ) -> answers.ExistingOutput:
-    """Stand in for `FarmClient.existing_output`. Frames that machines would skip are renamed."""
+    """Do the work of `FarmClient.existing_output` on a machine that has no node.
+
+    If the job cannot overwrite files, machines would skip its existing frames. With `replace`,
+    these frames are therefore renamed.
+    """
     paths = {name: os.path.join(folder, name) for name in (*names, *passes)}  # noqa: PTH118
     existing = [name for name, path in paths.items() if os.path.lexists(path)]
     writer = Writer.for_shared(folder)
@@ -345,7 +380,10 @@ def job_conditions(
     now: datetime,
     done_by: str = "",
 ) -> dict[str, Any]:
-    """Return the conditions that were chosen. `now`: local, without a zone. Raises `FarmError`."""
+    """Turn the panel's fields on when and where a job may run into the API's conditions.
+
+    `now` is the local time without a time zone. Raises `FarmError` if a typed time is invalid.
+    """
     conditions = {
         "after": [{"job_id": after, "by_frame": by_frame}] if after else [],
         "not_before": _instant(read_time, not_before.strip(), now, "Not Before"),

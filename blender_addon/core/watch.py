@@ -1,7 +1,8 @@
-"""Watches the farm in a thread of its own.
+"""Polls the farm in a thread of its own, and keeps its state for the panel.
 
-It replaces the immutable `View`, which Blender's main thread reads. It sends requests more often
-while the panel is visible, and none if that is hidden and no job is running or in the status bar.
+The thread replaces an immutable `View`, which Blender's main thread reads. It polls more often
+while the panel is visible. It stops polling while the panel is hidden and no job is running or
+shown in the status bar.
 """
 
 from __future__ import annotations
@@ -45,27 +46,27 @@ from .remote_node import RESULTS_FOLDER, Results
 from .set_rows import grouped, pictured, set_row, with_expected_jobs
 from .when_done import Plan, read_plans
 
-VIEWED_FOR_S = 3.0  # the panel counts as visible for this long after it was drawn
+VIEWED_FOR_S = 3.0  # The panel counts as visible for this long after it was drawn.
 VIEWED_PAUSE_S, HIDDEN_PAUSE_S = 1.0, 2.0
-SLOW_REFRESH_EVERY_S = 15.0  # for job types, tags and graphics cards
-RESULTS_EVERY_S = 4.0  # how often the main job's files and results are looked at
+SLOW_REFRESH_EVERY_S = 15.0  # Job types, tags and graphics cards are requested only this often.
+RESULTS_EVERY_S = 4.0  # The main job's source files and output folder are checked this often.
 SEARCH_EVERY_S = 60.0
-PICTURE_DELAY_S = 6.0  # a picture arrives later than its frame
+PICTURE_DELAY_S = 6.0  # A frame's picture may arrive this much later than the frame is reported.
 LOOKS_AT_OFFER_S = 600.0
 INCOMPATIBLE = FarmError("The add-on does not match the farm's version.")
 
 MAX_JOBS = 5
-MAX_UNFINISHED_JOBS = 20  # older ones are not looked for: the list is requested every second
-MAX_RESULTS = 5000  # more are not looked for in their folder
+MAX_UNFINISHED_JOBS = 20  # Older jobs are not looked for, since the list is requested every second.
+MAX_RESULTS = 5000  # An ended job with more frames than this is not checked for changed files.
 
 
 @dataclass(frozen=True)
 class View:
     """The farm as shown in the panel."""
 
-    node: Node | None = None  # the one that answers
-    looking: bool = True  # the first answers are awaited
-    problem: str = ""  # why there is no answer
+    node: Node | None = None  # None while no node answers.
+    looking: bool = True  # True while the node's first answers are awaited.
+    problem: str = ""  # This sentence says why no node answers.
     remedy: str = ""
     own_name: str = ""
     workers: tuple[Worker, ...] = ()
@@ -74,20 +75,23 @@ class View:
     jobs: tuple[Job, ...] = ()
     cards: Mapping[str, str] = field(default_factory=dict)
     setup: Setup = field(default_factory=Setup)
-    nearby_farms: tuple[Farm, ...] = ()  # to choose from if there is no node here
-    is_frozen: bool = False  # the node here does not respond
-    disconnected: str = ""  # says that there is no network
-    unplugging: Notice = field(default_factory=Notice)  # whether this machine can be disconnected
+    # The artist can choose among these farms while no node answers.
+    nearby_farms: tuple[Farm, ...] = ()
+    is_frozen: bool = False  # True if this machine's node is running, but does not respond.
+    disconnected: str = ""  # This sentence is set if the node's machine has no network.
+    # This notice says whether this machine can be disconnected without holding up its jobs.
+    unplugging: Notice = field(default_factory=Notice)
     obstacle: NetworkObstacle | None = None
     first_network: NetworkObstacle | None = None
-    is_paused: bool = False  # the whole farm
-    plans: tuple[Plan, ...] = ()  # for when the queue is done
+    is_paused: bool = False  # True if the whole farm is paused.
+    plans: tuple[Plan, ...] = ()  # Each plan says what one machine does when the queue is done.
     newer_addon: NewerAddon | None = None
-    main_id: str | None = None  # see `main_job`; None: the newest one
+    # This is the id of the job that the panel shows in full. None selects the newest job.
+    main_id: str | None = None
 
     @property
     def main(self) -> Job | None:
-        """The job that the panel is about."""
+        """The job that the panel shows in full, if there is one."""
         return next((one for one in self.jobs if self.main_id in (None, one.id)), None)
 
     @property
@@ -103,15 +107,16 @@ class View:
 
 @dataclass(eq=False, kw_only=True)
 class Watch:
-    """Keeps `view` up to date while the panel is visible, or a job runs or is in the status bar.
+    """Keeps `view`, the farm's state, up to date in a thread while the user interface needs it.
 
-    `version` changes with `view`. No method blocks, except for `refresh` and `wait_closed`.
+    `version` increases with each new `view`. No method blocks, except for `refresh` and
+    `wait_closed`.
     """
 
     submitter: str
-    cache_file: Path  # for job types
+    cache_file: Path  # The farm's job types are cached in this file.
     software: str
-    blender: str = ""  # its program
+    blender: str = ""  # This is the path of the running Blender's executable.
     find: Callable[[], Node | None] = own_node
     search: Callable[[], tuple[Farm, ...]] = find_farms
     is_submitting: Callable[[], bool] = lambda: False
@@ -119,37 +124,50 @@ class Watch:
     def __post_init__(self) -> None:
         self.view = View()
         self.version = 0
-        self.ended_jobs: deque[Job] = deque(maxlen=20)  # jobs that have ended since the start
-        self.fallback_address = ""  # the address from the preferences, used if no node runs here
-        self.compared_s = float("-inf")  # when the node was last asked which jobs are out of date
+        # Jobs that have ended or got stuck wait here until the timer announces them.
+        self.ended_jobs: deque[Job] = deque(maxlen=20)
+        # This address from the preferences is used if no node runs here.
+        self.fallback_address = ""
+        # This is when the node was last asked which jobs are out of date.
+        self.compared_s = float("-inf")
         self._submitted: set[str] = set()
         self._to_announce: set[str] = set()
-        self._announced: set[str] = set()  # jobs whose end was in `ended_jobs`
+        # These jobs have been added to `ended_jobs` after their end.
+        self._announced: set[str] = set()
         self._results = Results()
         self._newer_addon: NewerAddon | None = None
         self._viewed_s = self._refreshed_s = float("-inf")
         self._slow_refreshed_s = self._searched_s = float("-inf")
         self.comparison_due_s = self._offer_seen_s = float("-inf")
         self._versions_asked: set[str] = set()
-        self._compared_ends: set[str] | None = None  # the jobs that had ended by then
+        # These jobs had ended when the node last checked for changed files. None forces a new
+        # check.
+        self._compared_ends: set[str] | None = None
         self._lock = threading.Lock()
         self._wake = threading.Event()
         self._closed = threading.Event()
         self._ended = threading.Event()
         self._started = False
-        self._is_away = False  # no node answered the last request
+        self._is_away = False  # True if no node answered the last request.
         self._last_submitted = ""
-        self._open_scene: tuple[str, str, str] | None = None  # the arguments of `show_scene`
+        # These are the last arguments of `show_scene`.
+        self._open_scene: tuple[str, str, str] | None = None
         self._folder_due_s = float("-inf")
 
     def show_scene(self, blendfile: str, scene: str, submitted: str) -> None:
-        """Let the view be about the shot of a scene. `submitted`: the last job from its window."""
+        """Tell the watch which scene is open, so that the view's main job is one of that shot.
+
+        `submitted` is the id of the last job that was submitted from the open file.
+        """
         if self._open_scene != (blendfile, scene, submitted):
             self._open_scene = blendfile, scene, submitted
             self.compare_soon()
 
     def keep_fresh(self) -> None:
-        """Keep the view up to date for now. The first call starts the thread."""
+        """Note that the view is being shown, so that it is polled often for the next seconds.
+
+        The first call starts the thread.
+        """
         now_s = time.monotonic()
         if now_s - self._viewed_s > VIEWED_FOR_S:
             self._wake.set()
@@ -164,18 +182,18 @@ class Watch:
         self._wake.set()
 
     def compare_soon(self) -> None:
-        """Ask again what has become of the jobs' files, because a folder has changed."""
+        """Check the jobs' source files and output folder again soon, as they may have changed."""
         self._compared_ends, self._folder_due_s = None, float("-inf")
         self._wake.set()
 
     def expect_end_of(self, job_id: str) -> None:
-        """Add a job that was just submitted to `ended_jobs` when it ends, however soon that is."""
+        """Make sure that the end of a newly submitted job is announced, however soon it comes."""
         self._submitted.add(job_id)
         self._last_submitted = job_id
         self._wake.set()
 
     def hold_offers(self) -> None:
-        """Keep offers of samples as they are for a while: somebody looks at one."""
+        """Freeze the farm's offers of fewer samples for a while, as the artist looks at one."""
         self._offer_seen_s = time.monotonic()
 
     def close(self) -> None:
@@ -187,7 +205,10 @@ class Watch:
             self._ended.wait(seconds)
 
     def refresh(self, *, everything: bool = False) -> View:
-        """Ask the farm. `everything`: also for what rarely changes, such as its tags."""
+        """Request the farm's state, and return the new view. This blocks.
+
+        With `everything`, data that rarely changes is requested too, such as the tags.
+        """
         with self._lock:
             if everything:
                 self._slow_refreshed_s = float("-inf")
@@ -207,7 +228,7 @@ class Watch:
 
     @property
     def age_s(self) -> float:
-        """How long ago the farm was asked for the present view."""
+        """The time since the requests for the present view began."""
         return time.monotonic() - self._refreshed_s
 
     def _run(self) -> None:
@@ -218,7 +239,7 @@ class Watch:
         self._ended.set()
 
     def _pause_s(self) -> float | None:
-        """Return the pause until the next request; None: until the panel is visible."""
+        """Return the pause until the next poll; None to wait until the thread is woken."""
         if time.monotonic() - self._viewed_s <= VIEWED_FOR_S:
             return VIEWED_PAUSE_S
         jobs = self.view.jobs
@@ -236,14 +257,18 @@ class Watch:
         was_away, self._is_away = self._is_away, True
         client, cluster = self._connect()
         self._is_away = False
-        if was_away:  # the other requests wait while a node that has just started seeks its manager
+        # Show "Connecting" at once: the next requests wait until a node that has just started finds
+        # its manager.
+        if was_away:
             self._show(replace(self.view, looking=True, problem="", remedy=""))
         known = self.view if client.node == self.view.node else View(job_types=self.view.job_types)
         own_name = _own_name(client.node, cluster)
         job_types, tags, cards = known.job_types, known.tags, known.cards
         is_due = time.monotonic() - self._slow_refreshed_s > SLOW_REFRESH_EVERY_S
         if is_due or known is not self.view or not job_types:
-            self._newer_addon = find_newer_addon(client)  # first: it mends the rest, if that fails
+            # This comes first: if the add-on cannot read the other answers, an update is the
+            # remedy.
+            self._newer_addon = find_newer_addon(client)
             job_types = read_job_types(raw := client.job_types())
             if job_types != known.job_types:
                 save_job_types(self.cache_file, raw)
@@ -275,10 +300,11 @@ class Watch:
         )
 
     def _load_jobs(self, client: FarmClient, before: View) -> tuple[tuple[Job, ...], str]:
-        """Return the artist's newest jobs and the unfinished ones, and the id of the main one."""
+        """Return the artist's newest and unfinished jobs, and the id of the panel's main job."""
         rows = grouped(client.newest_jobs(self.submitter, MAX_UNFINISHED_JOBS), MAX_UNFINISHED_JOBS)
         main_id = self._main_among([set_row(row) if row[0].set_id else row[0] for row in rows])
-        # An older job that ends stays until the next submission, or nobody would see its end.
+        # An older job that ends stays listed until the next submission, or nobody would see its
+        # end.
         is_same = bool(rows and before.jobs) and rows[0][0].id == before.jobs[0].id
         rows[MAX_JOBS:] = [
             row
@@ -293,7 +319,8 @@ class Watch:
         if time.monotonic() - self._offer_seen_s < LOOKS_AT_OFFER_S:
             jobs = [_with_same_offer(job, before.job(job.id)) for job in jobs]
         known = before.job(jobs[0].id) if jobs else None
-        if jobs and self.is_submitting() and not (known and known.has_ended):  # else an older set
+        # If the newest row had ended before, it is an older set, and not the one being submitted.
+        if jobs and self.is_submitting() and not (known and known.has_ended):
             jobs[0] = with_expected_jobs(jobs[0])
         return tuple(jobs), main_id
 
@@ -306,7 +333,7 @@ class Watch:
     def _with_folder_contents(
         self, client: FarmClient, jobs: tuple[Job, ...], main_id: str
     ) -> tuple[Job, ...]:
-        """Ask what the main job's folder has, while the panel is visible."""
+        """Add the contents of its output folder to the main job, if the panel is visible."""
         main, now_s = next((one for one in jobs if one.id == main_id), None), time.monotonic()
         if main is None or main.members or not main.has_ended or main.undelivered:
             self._folder_due_s = float("-inf")
@@ -315,9 +342,11 @@ class Watch:
         if now_s - self._viewed_s > VIEWED_FOR_S or not (is_new or now_s >= self._folder_due_s):
             return jobs
         before = main.in_folder.job_id
-        with suppress(FarmError):  # the node is older, or the job has just been deleted
+        # The request fails if the node is too old, or the job has just been deleted.
+        with suppress(FarmError):
             main = replace(main, in_folder=client.folder_contents(main.id))
-        if before not in ("", main.in_folder.job_id):  # somebody has gone back on the page
+        # The folder has another version now, as when somebody went back to one on the farm's page.
+        if before not in ("", main.in_folder.job_id):
             self._compared_ends = None
         self._folder_due_s = now_s + (0 if main.in_folder.is_being_read else RESULTS_EVERY_S)
         return tuple(main if one.id == main_id else one for one in jobs)
@@ -325,7 +354,11 @@ class Watch:
     def _with_changes(
         self, client: FarmClient, jobs: tuple[Job, ...], main_id: str
     ) -> tuple[Job, ...]:
-        """The node looks at each file, so this is asked only for the panel, and rarely if slow."""
+        """Note on the jobs whether their files have changed, and how their versions differ.
+
+        The node looks at each file for this. So it is asked only while the panel is visible, and
+        less often if it answers slowly.
+        """
         began_s, found = time.monotonic(), [*jobs]
         ends = {one.id for one in jobs if one.has_ended and not one.undelivered}
         is_due = began_s >= self.comparison_due_s or ends != self._compared_ends
@@ -340,17 +373,22 @@ class Watch:
         found = [_with_version(client, one) if one.id in known else one for one in found]
         self.compared_s, took_s = began_s, time.monotonic() - began_s
         self.comparison_due_s = began_s + max(RESULTS_EVERY_S, 50 * took_s)
-        # Only the first answer compares two .blend files, so its time delays no later ones.
+        # The first request for a job's version is slow, as it compares two .blend files. It comes
+        # after the timing, so that it does not delay the next check.
         return tuple(_with_version(client, one) if one.id in done - known else one for one in found)
 
     def _note_stopped_jobs(self, before: View) -> None:
-        """Note jobs that ended or got stuck, once `view` has them: their popup draws from it."""
+        """Queue the jobs that have ended or got stuck for their announcement.
+
+        Call this after `view` is updated, since the announcement's popup draws from `view`.
+        """
         for job in self.view.jobs:
             # A job of this Blender may end before it was ever listed as running.
             is_news = job.has_ended and job.id in self._submitted and job.id not in self._announced
             if is_news or has_stopped(job, before.job(job.id)):
                 self._to_announce.add(job.id)
-            elif not job.has_ended:  # it was reopened while its files were arriving
+            # The job was started again while its files were still arriving.
+            elif not job.has_ended:
                 self._to_announce.discard(job.id)
             if job.id in self._to_announce and not _is_arriving(job):
                 self._to_announce.remove(job.id)
@@ -359,7 +397,10 @@ class Watch:
                     self._announced.add(job.id)
 
     def _connect(self) -> tuple[FarmClient, Mapping[str, Any]]:
-        """Prefer the node here to the address from the preferences. Raises `FarmError`."""
+        """Return a client for the first node that answers, and that node's state of the farm.
+
+        This machine's node is tried before the address from the preferences. Raises `FarmError`.
+        """
         failure: NodeUnreachable | None = None
         elsewhere = self.fallback_address or origin().get("url")
         for node in (self.find(), Node(elsewhere) if elsewhere else None):
@@ -371,7 +412,9 @@ class Watch:
             except NodeUnreachable as error:
                 if not node.is_here:
                     failure = failure or error
-                elif isinstance(error.__cause__, TimeoutError):  # else it was killed
+                # Any other error means that this machine's node was killed, and has left its
+                # address behind.
+                elif isinstance(error.__cause__, TimeoutError):
                     failure = NodeNotResponding()
         raise failure or NodeUnreachable("No node is running on this machine.")
 
@@ -434,10 +477,13 @@ def has_stopped(job: Job, known_job: Job | None) -> bool:
 
 
 def _row(client: FarmClient, jobs: list[Job], known: Job | None, *, is_main: bool) -> Job:
-    """Return a listed job or set with its whole view; that is requested only once after its end."""
+    """Return the panel's row for a job or a set, with the details that the job list lacks.
+
+    Once the job has ended and its files are delivered, the details are not requested again.
+    """
     row = set_row(jobs) if jobs[0].set_id else jobs[0]
     same = known if known and known.listed == row.listed else None
-    with suppress(RequestRefused):  # it has just been deleted
+    with suppress(RequestRefused):  # The job may have just been deleted.
         if same and same.has_ended and not (same.undelivered or same.about("delivery")):
             row = same
         else:
@@ -456,25 +502,31 @@ def _is_small(job: Job) -> bool:
 
 
 def _compared(client: FarmClient, job: Job) -> Job:
-    """Return a job with the changes of its files, or with the reason why they are unknown."""
+    """Note on a job whether its files have changed, or else why that cannot be checked."""
     try:
         return client.with_changes(job)
-    except NotFound:  # the node is older, or the job has just been deleted
+    except NotFound:  # The node is too old, or the job has just been deleted.
         return job
     except FarmError as error:
-        if job.has_ended or job.awaits_approval:  # the artist relies on the check only then
+        # The artist relies on this check only for a finished job or test, so only those get a
+        # warning.
+        if job.has_ended or job.awaits_approval:
             return replace(job, unchecked=f"Its files were not checked. {error}")
         return job
 
 
 def _with_version(client: FarmClient, job: Job) -> Job:
-    with suppress(FarmError):  # the node is older, or busy with the first comparison
+    # The node may be too old, or still busy comparing the two .blend files.
+    with suppress(FarmError):
         return replace(job, as_version=client.job_version(job.id))
     return job
 
 
 def _picture(client: FarmClient, job: Job, known_job: Job | None) -> Picture | None:
-    """Return the newest picture; it is only requested again for a while after another step."""
+    """Return a job's newest picture, from the node or from the previous view.
+
+    The picture is requested only for some seconds after each completed step of the job.
+    """
     known, now_s = None if known_job is None else known_job.picture, time.monotonic()
     final_s = now_s + PICTURE_DELAY_S
     if known and known_job and (known.after, known_job.ended) == (job.steps, job.ended):
@@ -489,10 +541,11 @@ def _picture(client: FarmClient, job: Job, known_job: Job | None) -> Picture | N
 
 
 def with_folder(client: FarmClient, job: Job) -> Job:
-    if folder := job.metadata.get(RESULTS_FOLDER):  # the add-on fetches them
+    # Only jobs whose results the add-on downloads itself have this key.
+    if folder := job.metadata.get(RESULTS_FOLDER):
         return replace(job, folder=frames_folder(job.settings, folder))
     files: Mapping[str, Any] = {}
-    with suppress(RequestRefused):  # an older node
+    with suppress(RequestRefused):  # Older nodes lack this request.
         files = client.files(job.id)
     planned = frames_folder(job.settings, str(files.get("folder") or ""))
     return replace(job, folder=str(files.get("scripted_folder") or planned))

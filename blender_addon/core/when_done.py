@@ -1,4 +1,4 @@
-"""What machines do when the queue is done."""
+"""Reads and changes whether machines sleep, shut down or stay on when the queue is done."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class Plan(NamedTuple):
 
 
 def read_plans(cluster: Mapping[str, Any]) -> tuple[Plan, ...]:
-    """Return the plans of the machines that are on; an older node tells none."""
+    """Return what each running machine will do when the queue is done. Older nodes do not say."""
     return tuple(
         Plan(one["id"], one["name"], *(one["power"][key] for key in Plan._fields[2:]))
         for one in cluster.get("nodes") or ()
@@ -29,9 +29,14 @@ def read_plans(cluster: Mapping[str, Any]) -> tuple[Plan, ...]:
 
 
 def choose(client: FarmClient, plans: Sequence[Plan], change: Mapping[str, str]) -> None:
-    """Change all machines that accept it. Raises `FarmError` for the others."""
+    """Send a new choice of what to do when the queue is done to each machine in `plans`.
+
+    All machines are tried. Afterwards, one `FarmError` names those that have not accepted it.
+    """
     if change == {"once": "stay-on"} and any(one.state == "warning" for one in plans):
-        plans = [one for one in plans if one.is_due]  # the others would stay on the next night
+        # Only machines that are about to turn off are kept on. The others would apply the choice to
+        # the next queue, and stay on all night.
+        plans = [one for one in plans if one.is_due]
     problems = []
     for plan in plans:
         try:

@@ -42,7 +42,10 @@ _undo = ExitStack()
 
 
 def register():
-    """Leave nothing behind after a failure, so that the version before an update can return."""
+    """Register the whole add-on with Blender, or nothing if a step fails.
+
+    A failed update must leave nothing behind, so that the previous version can be loaded again.
+    """
     try:
         _register()
     except Exception:
@@ -60,7 +63,8 @@ def _register():
     _undo.enter_context(_properties())
     _undo.enter_context(combinations.properties())
     _register_callbacks()
-    _undo.callback(job_settings.unregister_properties)  # they are registered for a job type
+    # The settings' properties are registered later, once a job type is chosen.
+    _undo.callback(job_settings.unregister_properties)
     _undo.callback(render_image.stop_following)
     if (stored := session.preferences()) is not None:
         farm.apply_address(stored, None)
@@ -68,12 +72,12 @@ def _register():
 
 
 def unregister():
-    """Undo `register`; the values of properties stay in the files."""
+    """Remove all that `register` has added. The values of properties stay in the .blend files."""
     _undo.close()
 
 
 def _register_classes(*modules):
-    """Register the classes that are named after the add-on, in the order of their definition."""
+    """Register the modules' classes whose names have the add-on's prefix, in definition order."""
     for module in modules:
         for name, cls in vars(module).items():
             if name.startswith(("FLAMENCO_P2P_", "FlamencoP2P")):
@@ -85,10 +89,12 @@ def _register_classes(*modules):
 def _properties():
     bpy.types.Scene.flamenco_p2p = PointerProperty(type=FlamencoP2PScene)
     bpy.types.Scene.flamenco_p2p_conditions = PointerProperty(type=FlamencoP2PConditions)
-    bpy.types.WindowManager.flamenco_p2p_job = StringProperty(  # for scripts
+    # Scripts read the id of the last submitted job from this property.
+    bpy.types.WindowManager.flamenco_p2p_job = StringProperty(
         name="Newest Job", description="ID of the last submitted job"
     )
-    # The status bar is no area. Blender redraws it after a change of a property with `update`.
+    # The status bar is not an area that can be tagged for a redraw. But Blender redraws it whenever
+    # a property with an `update` function changes.
     bpy.types.WindowManager.flamenco_p2p_progress = StringProperty(
         options={"HIDDEN", "SKIP_SAVE"}, update=lambda _manager, _context: None
     )
@@ -108,7 +114,7 @@ def _register_callbacks():
         (on.load_post, combinations.keep_old_folders),
         (on.save_pre, combinations.store_folders),
         ([] if bpy.app.background else on.depsgraph_update_post, new_version.note_edit),
-        # Blender has this menu since 3.3.
+        # Blender has the context menu of buttons only since version 3.3.
         (getattr(bpy.types, "UI_MT_button_context_menu", []), variant_list.draw_in_context_menu),
         (bpy.types.TOPBAR_MT_render, panels.draw_in_menu),
         (bpy.types.STATUSBAR_HT_header, panels.draw_in_status_bar),

@@ -28,7 +28,10 @@ def draw(layout, view):
 
 
 def _is_updating():
-    """A successful update ends with this session."""
+    """Return whether an update of the add-on is running, or waits to be loaded.
+
+    A successful update needs no reset, as loading the new add-on discards the session object.
+    """
     work = session().updating
     return work is not None and work.error is None
 
@@ -52,7 +55,8 @@ class FLAMENCO_P2P_OT_update_addon(bpy.types.Operator):
             "updates the add-on", update, lambda _: _load_soon(newer.version)
         )
         current.stale = True
-        if bpy.app.background:  # there are no timers, so the next Blender loads it
+        # Timers do not run without a window, so the update is loaded at Blender's next start.
+        if bpy.app.background:
             current.updating.wait()
             if current.updating.error is not None:
                 self.report({"ERROR"}, str(current.updating.error))
@@ -62,7 +66,10 @@ class FLAMENCO_P2P_OT_update_addon(bpy.types.Operator):
 
 
 def _load_soon(version):
-    """Use a timer of its own: the add-on's timer and operators end with the old add-on."""
+    """Schedule the loading of the updated add-on.
+
+    This needs a timer of its own, since the add-on's timer and operators end with the old add-on.
+    """
     bpy.app.timers.register(partial(_load, version), persistent=True)
 
 
@@ -80,7 +87,8 @@ def _load(version):
         show_message(
             f"The add-on {version} does not work in this Blender; the old one stays", "ERROR"
         )
-    if PACKAGE.startswith("bl_ext."):  # the list in the preferences remembers versions
+    # Blender's list of add-ons would otherwise still show the old version.
+    if PACKAGE.startswith("bl_ext."):
         bpy.ops.extensions.repo_refresh_all()
     else:
         addon_utils.modules_refresh()
@@ -89,7 +97,8 @@ def _load(version):
 
 def _reload():
     """Load the add-on from its folder again; return whether that has worked."""
-    addon_utils.disable(PACKAGE, default_set=False)  # True would delete the preferences
+    # `default_set=True` would delete the add-on's preferences.
+    addon_utils.disable(PACKAGE, default_set=False)
     for name in [one for one in sys.modules if f"{one}.".startswith(f"{PACKAGE}.")]:
         del sys.modules[name]
     importlib.invalidate_caches()

@@ -1,7 +1,7 @@
 """Finds problems in the open scene that would appear on other machines, with buttons to fix them.
 
-The scene is checked in very short slices, so that Blender stays responsive. The node checks the
-files (saved_file).
+The scene is checked in very short time slices, so that Blender stays responsive. The scene's files
+are checked by the node; see `saved_file`.
 """
 
 import time
@@ -27,8 +27,10 @@ from .session import copied_addons, session
 from .widgets import close_popups
 
 SLICE_S = 0.002
-PAUSE_S = 1.0  # between two checks; no handler tells of a bake, or of a painted or saved image
-CHUNK = 200  # objects between two checks of the time
+# The check is repeated after this pause, since no handler reports a bake, or a painted or saved
+# image.
+PAUSE_S = 1.0
+CHUNK = 200  # A check handles this many objects before it looks at the time again.
 
 NODE_TREES = {"ShaderNodeTree", "CompositorNodeTree", "TextureNodeTree", "GeometryNodeTree"}
 SAVE_AS = "wm.save_as_mainfile"
@@ -53,7 +55,10 @@ BUTTONS = {
 
 @dataclass(frozen=True)
 class Finding:
-    """A problem and the button that fixes it. `blocks`: it must be fixed before submitting."""
+    """A problem of the scene, and the button that fixes it.
+
+    `blocks` is true if the problem must be fixed before the scene can be submitted.
+    """
 
     sentence: str
     button: str = ""
@@ -62,11 +67,12 @@ class Finding:
     blocks: bool = False
     hint: bool = False
     details: str = ""
-    kind: str = ""  # as in the node's problems, if the node checks the same
+    # If the node checks saved files for the same problem, this is the node's name for it.
+    kind: str = ""
 
     @property
     def order(self):
-        """Sort the worst problems first."""
+        """The sort key that puts the worst problems first."""
         return (not self.blocks, self.hint)
 
 
@@ -76,7 +82,11 @@ def _check_file(_scene):
 
 
 def _findings(facts, *, is_own=True, **job):
-    """Judge by the rule that the node has for saved files. Buttons change only the open scene."""
+    """Yield the findings for facts about a scene, by the rules that the node has for saved files.
+
+    `is_own` is false for another scene than the open one. Its findings get no buttons, since the
+    buttons change only the open scene.
+    """
     for warning in scene_warnings(facts):
         kind, weight = warnings.KINDS[warning.code]
         if not (is_own and is_solved(kind, **job)):
@@ -101,7 +111,10 @@ def check_camera(scene, overridden=()):
 
 
 def _comes_with_job(base, identifier):
-    """Return whether the add-on of an engine or node tree is copied. Only a local node can."""
+    """Return whether the add-on that provides a render engine or node tree is copied with the job.
+
+    Only a node on this machine can copy add-ons.
+    """
     registered, node = registered_classes(base).get(identifier), session().watch.view.node
     if registered is None or (node is not None and not node.is_here):
         return False
@@ -137,10 +150,11 @@ def _check_simulations(scene):
     count = 0
     for start in range(0, len(scene.objects), CHUNK):
         count += len(_objects_to_bake(scene.objects[start : start + CHUNK]))
-        yield None  # check the time
+        yield None  # This lets the caller end the time slice.
     has_bodies = False
     for start in range(0, len(simulations.simulated_objects(scene.rigidbody_world)), CHUNK):
-        world = scene.rigidbody_world  # the artist may remove it between two slices
+        # The artist may have removed the rigid body world since the last time slice.
+        world = scene.rigidbody_world
         objects = simulations.simulated_objects(world)[start : start + CHUNK]
         if any(body.should_bake for body in simulations.unbaked_bodies(world, objects)):
             has_bodies = True
@@ -194,14 +208,14 @@ def _objects_to_bake(objects):
 
 
 class SceneCheck:
-    """A check of a scene that can be interrupted at any time."""
+    """One pass of all checks over a scene, which runs in short time slices."""
 
     def __init__(self, scene):
         self._found = []
         self._remaining = self._run_all(scene.name)
 
     def run_slice(self):
-        """Continue for a moment; return the findings at the end, and None before."""
+        """Run the checks for one time slice. Return the findings if they are done, else None."""
         until = time.perf_counter() + SLICE_S
         for finding in self._remaining:
             if finding is not None:
@@ -219,7 +233,7 @@ class SceneCheck:
 
 
 class Checks:
-    """The findings of the visible scene."""
+    """Checks the visible scene again and again, and keeps the latest findings."""
 
     def __init__(self):
         self.findings = ()
@@ -244,7 +258,8 @@ class Checks:
             self._check = SceneCheck(scene)
         try:
             found = self._check.run_slice()
-        except (ReferenceError, RuntimeError):  # the checked data was just removed
+        # The artist has removed the data that was being checked.
+        except (ReferenceError, RuntimeError):
             self._check = None
             return False
         if found is None:
@@ -278,7 +293,8 @@ class FLAMENCO_P2P_OT_mend(bpy.types.Operator):
             context.view_layer.use = True
         elif self.what == "FORMAT":
             images = scene.render.image_settings
-            if hasattr(images, "media_type"):  # Blender 5
+            # Since Blender 5, the media type limits the choice of formats.
+            if hasattr(images, "media_type"):
                 images.media_type = "IMAGE"
             images.file_format = "PNG"
         elif self.what == "DENOISER":
@@ -302,4 +318,4 @@ class FLAMENCO_P2P_OT_mend(bpy.types.Operator):
 
 @bpy.app.handlers.persistent
 def forget_findings(*_):
-    checks.findings = ()  # they were about another file
+    checks.findings = ()  # The findings were about the file that was open before.

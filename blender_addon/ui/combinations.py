@@ -1,4 +1,4 @@
-"""The ticked scenes, cameras, view layers and variants, and the jobs for their combinations."""
+"""Lets the artist tick scenes, cameras, view layers and variants; each combination gets a job."""
 
 import json
 import math
@@ -26,7 +26,7 @@ from .property_paths import describe, find, indexed, is_in_data, is_path
 from .session import session
 from .widgets import draw_button, draw_text
 
-# The properties of a scene from which settings of jobs are read: frames, formats, names of files.
+# A job's settings are read from these properties of a scene: frames, formats and file names.
 _IN_SETTINGS = re.compile(
     r"(bpy\.context\.)?(scene\.)?(frame_|view_settings|compositor_effects|render\.(fps|filepath"
     r"|views|image_settings|ffmpeg|save_output|use_(overwrite|file_extension|multiview|compositing"
@@ -38,9 +38,11 @@ KINDS = (
     ("STILL", "Stills", "The current frame of each combination"),
     ("ANIMATION", "Animations", "All frames of each combination"),
 )
-SLOWNESS_FACTOR = 50  # for so many times as long as it took, a count is used for the button
+# The button reuses a count of jobs for this many times as long as the counting took.
+SLOWNESS_FACTOR = 50
 
-_counted = {}  # by scene: until when, and its number of jobs
+# For each scene name, this has the time until which its count of jobs is reused, and the count.
+_counted = {}
 
 
 def _animate_drafts(self, _context):
@@ -49,7 +51,7 @@ def _animate_drafts(self, _context):
 
 
 class FlamencoP2PSet(bpy.types.PropertyGroup):
-    unticked_variants: StringProperty(default="[]")  # their names as JSON
+    unticked_variants: StringProperty(default="[]")  # This is a JSON list of the variants' names.
     draft: BoolProperty(
         name="Draft",
         description="Render with a quick engine, at half the size, with frame numbers. "
@@ -76,7 +78,10 @@ def _settle_folders(*, one_folder):
 
 @bpy.app.handlers.persistent
 def keep_old_folders(*_):
-    """A set that was saved without this choice has had a folder for each still."""
+    """Turn *One Folder* off in files that were saved before this option existed.
+
+    Their sets have always had a folder for each still.
+    """
     _settle_folders(one_folder=False)
 
 
@@ -89,7 +94,8 @@ def store_folders(*_):
 def properties():
     kinds = (bpy.types.Scene, bpy.types.Object, bpy.types.ViewLayer)
     bpy.types.Scene.flamenco_p2p_set = PointerProperty(type=FlamencoP2PSet)
-    for kind in kinds:  # so a tick stays when its owner is renamed
+    # A tick is stored on the ticked thing itself, so that it survives a renaming.
+    for kind in kinds:
         kind.flamenco_p2p_ticked = BoolProperty(
             name="Render on the Farm",
             description="Combine this with everything else that is ticked, each in its own job",
@@ -113,7 +119,10 @@ def _ticked(things):
 
 
 def _choices(shown):
-    """Yield each scene to render, with the names that are ticked for it, by axis."""
+    """Yield each scene to render, with a dictionary of the names that are ticked for it.
+
+    The dictionary's keys are "scene", "camera", "view_layer" and "variant".
+    """
     off = variant_list.unticked(shown) | {variants.DRAFT}
     names = [name for name in variant_list.read(shown) if name not in off]
     for scene in _ticked(bpy.data.scenes) or [shown]:
@@ -123,7 +132,7 @@ def _choices(shown):
 
 
 def count(shown):
-    """Return the number of jobs; 0 if nothing is ticked. Raises `FarmError`."""
+    """Return how many jobs the ticks combine into; 0 if nothing is ticked. Raises `FarmError`."""
     draft = shown.flamenco_p2p_set.draft
     number = sum(math.prod(map(len, each.values())) for _, each in _choices(shown) if each or draft)
     variants.check_count(number, FarmError)
@@ -132,9 +141,10 @@ def count(shown):
 
 @indexed()
 def requests(shown, plain, request_for):
-    """Return the requests for all combinations, and a warning or "". Raises `FarmError`.
+    """Return a job request for each ticked combination, and a warning or "".
 
-    `plain`: the request for the shown scene. `request_for(scene, name)` returns that for another.
+    `plain` is the request for the shown scene without combinations. `request_for(scene, name)`
+    returns such a request for another scene. Raises `FarmError`.
     """
     if not count(shown):
         raise FarmError("Nothing is ticked.", "Tick cameras, scenes, view layers or variants.")
@@ -169,7 +179,8 @@ def requests(shown, plain, request_for):
                     evaluated[key] = request_for(source, in_paths)
         except FarmError as error:
             raise FarmError(f"{one.job_name(name)}: {error.problem}", error.remedy) from None
-        library = {"scene_library": scene.library.name} if scene.library else {}  # no copy has one
+        # The request may be read from a copy of the scene, which has lost the name of its library.
+        library = {"scene_library": scene.library.name} if scene.library else {}
         placed = replace(one, folder=folder, settings=one.settings | library, submitted=now)
         request = request_for_combination(evaluated[key], name, placed)
         recipe = {**request.recipe, "each": choices[scene], "draft": draft, "contents": contents}
@@ -178,7 +189,7 @@ def requests(shown, plain, request_for):
 
 
 def _check_scene(scene, overrides):
-    if not scene.users:  # as after `scene.copy()` in a script
+    if not scene.users:  # A scene has no users after `scene.copy()` in a script, for instance.
         raise FarmError("Blender does not save this scene.", "Give it a Fake User.")
     for finding in check_camera(scene, overrides):
         raise FarmError(f"{finding.sentence}.")
@@ -186,7 +197,8 @@ def _check_scene(scene, overrides):
 
 def _check_names(scene, overrides):
     """Raise `FarmError` if overrides name something that does not exist."""
-    replaced = ()  # paths through these lead elsewhere in the job
+    # A path through a replaced data-block leads to other data in the job, so it is not checked.
+    replaced = ()
     for path, value in overrides.items():
         if path == "camera":
             find(f"scene.objects[{value!r}]", scene)
@@ -212,7 +224,11 @@ def _read_by_settings(scene, overrides):
 
 @contextmanager
 def _changed_copy(scene, values):
-    """Provide a scene with other values. Setting them back would not do: some change others."""
+    """Provide a temporary copy of a scene with some values changed, or the scene if none differs.
+
+    Changing the scene itself and restoring the values would not do, as some properties change
+    others.
+    """
     if all(find(path, scene).value == value for path, value in values.items()):
         yield scene
         return
@@ -245,11 +261,14 @@ def _uses_gpu(scene, overrides):
 
 
 def button(scene):
-    """Return the text, icon and arguments of the button for the set; None if there is none."""
+    """Return the text, icon and arguments of the button that renders the ticked combinations.
+
+    The result is None if the ticks give no jobs.
+    """
     if (began_s := time.monotonic()) >= _counted.get(scene.name, (0,))[0]:
         try:
-            number = count(scene)  # this looks at all objects
-        except FarmError:  # Variants says why
+            number = count(scene)  # Counting visits all objects of the scene, so it is cached.
+        except FarmError:  # The Variants panel shows this error.
             number = 0
         _counted[scene.name] = began_s + SLOWNESS_FACTOR * (time.monotonic() - began_s), number
     chosen, job_type = scene.flamenco_p2p_set, scene.flamenco_p2p.job_type
@@ -268,7 +287,10 @@ def button(scene):
 
 
 def asked_for(scene):
-    """Return the arguments of the submission that was refused, or else those of the set."""
+    """Return the arguments for a button that submits again after a problem.
+
+    They are those of the refused submission, or else those of the ticked combinations.
+    """
     if session().submission_error is not None:
         return session().submitted_with
     return of_set[2] if (of_set := button(scene)) else {}
@@ -293,9 +315,10 @@ def draw(layout, width, scene):
         whose = "" if scenes == [scene] else f" of {one.name}"
         _draw_ticks(layout, f"Cameras{whose}", _cameras(one))
         _draw_ticks(layout, f"View Layers{whose}", one.view_layers)
-    with suppress(FarmError):  # it is shown above
+    with suppress(FarmError):  # The error is already shown at the top of this panel.
         variant_list.draw(layout, width, scene)
-    if of_set := button(scene):  # of its job type, whose frames and output the panel shows
+    # The button without variants keeps the set's job type, whose frames and output the panel shows.
+    if of_set := button(scene):
         kind = of_set[2].get("job_type", "")
         text = f"{f'Render 1 {chosen.kind.title()}' if kind else 'Run'} Without Variants"
         draw_button(layout, "flamenco_p2p.submit_job", text, missing_ok=False, job_type=kind)

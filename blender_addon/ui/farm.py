@@ -23,7 +23,8 @@ def draw(layout, width, view):
         if any(one.state == "warning" for one in view.plans):
             draw_button(layout, when_done.CHOOSE, "Keep On", action="stay-on", all_machines=True)
         if view.obstacle is not None:
-            if lines[0] != obstacle_line:  # something else is more urgent
+            # The first line shows something more urgent, so the obstacle needs a line of its own.
+            if lines[0] != obstacle_line:
                 icon, text, details = obstacle_line
                 draw_line(layout, text, icon)
             network_obstacle.draw_action(layout, view.obstacle, details)
@@ -38,7 +39,7 @@ def draw(layout, width, view):
     draw_text(
         layout, width, short_text(view.problem), "INFO", f"{view.problem} {view.remedy}".strip()
     )
-    if view.newer_addon is not None:  # a node answers, but this add-on does not understand it
+    if view.newer_addon is not None:  # A node answers, but this add-on is too old to understand it.
         addon_update.draw(layout, view)
         return
     own_node.draw(layout, width, view)
@@ -48,7 +49,7 @@ def draw(layout, width, view):
 
 
 def _lines(view):
-    """Yield the icon, the line and the details of all there is to say, the most urgent first."""
+    """Yield an icon, a line and details for each message about the farm, the most urgent first."""
     plans = [(one.state == "on", f"{one.name} {one.text}.") for one in view.plans if one.text]
     silent = absence_lines([one for one in view.workers if one.state == "not responding"])
     for text in filter(None, (view.disconnected, *(text for is_on, text in plans if not is_on))):
@@ -97,13 +98,13 @@ class FLAMENCO_P2P_OT_refresh(bpy.types.Operator):
     bl_label = "Refresh"
 
     def invoke(self, context, _event):
-        """Update in the background."""
+        """Request the farm's state in the background, so that a click does not block Blender."""
         session().watch.refresh_soon()
         job_settings.apply_job_type(context.scene)
         return {"FINISHED"}
 
     def execute(self, context):
-        """Update and wait for the result, for scripts."""
+        """Request the farm's state, and wait for the answer, as scripts expect."""
         view = session().watch.refresh(everything=True)
         if view.node is None:
             self.report({"ERROR"}, f"{view.problem} {view.remedy}".strip())
@@ -119,7 +120,7 @@ def apply_address(stored, _context):
 
 
 class FlamencoP2PPreferences(bpy.types.AddonPreferences):
-    """The preferences below the add-on in Blender's list."""
+    """The add-on's preferences, which Blender shows in its list of add-ons."""
 
     bl_idname = PACKAGE
 
@@ -142,7 +143,8 @@ class FlamencoP2PPreferences(bpy.types.AddonPreferences):
     )
 
     wants_start_at_login: BoolProperty(default=True)
-    output: StringProperty()  # the choice for scenes without one: the last that was made
+    # The artist's last choice of output is the default for scenes without their own.
+    output: StringProperty()
 
     copied_addons: StringProperty(
         name="Copied Add-ons",

@@ -75,7 +75,8 @@ class FLAMENCO_P2P_OT_choose_frames(bpy.types.Operator):
         if not text:
             self.report({"WARNING"}, "There are no such frames")
             return {"CANCELLED"}
-        # An image follows the current frame instead.
+        # An empty field means the scene's range, except for an image, where it means the current
+        # frame.
         follows = job_type.setting(FRAMES).linkable and job_type.name != IMAGE_JOB_TYPE
         context.scene.flamenco_p2p.frames = "" if self.source == "SCENE" and follows else text
         return {"FINISHED"}
@@ -91,7 +92,8 @@ class FLAMENCO_P2P_MT_frames(bpy.types.Menu):
         scene = context.scene
         is_available = {
             "ALL": scene.frame_step > 1,
-            "STEP": False,  # "Scene Range" includes the step; this one is for scripts
+            # "Scene Range" includes the frame step, so this choice is only for scripts.
+            "STEP": False,
             "PREVIEW": scene.use_preview_range,
             "MARKERS": bool(scene.timeline_markers),
         }

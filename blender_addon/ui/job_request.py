@@ -15,15 +15,16 @@ from .saved_file import current_profile, whole_folders
 from .scene_properties import chosen_conditions
 from .session import session
 
-TEST_FIRST = "test_first"  # setting of job types that render test frames first
+TEST_FIRST = "test_first"  # Job types that can render test frames first have this setting.
 TEST_SIZE = "test_percentage"
 
 
 def request_for(scene, *, name="", job_type="", settings=None, test=False, source=None, only=""):
     """Return the job request for a scene. Raises `FarmError` if something is missing.
 
-    `source`: another scene to render with the options of this one. `only`: the frames to render
-    of a new version that has all those of the scene.
+    If `source` is given, that scene is rendered with the options of `scene`. If `only` names
+    frames, the job is a new version with all of the scene's frames, but renders only the named
+    ones.
     """
     chosen, source = scene.flamenco_p2p, source or scene
     job_type = job_type or chosen.job_type

@@ -30,13 +30,14 @@ SHOWN = "shown_"
 FRAMES, OUTPUT_ROOT, OUTPUT_PATH = "frames", "render_output_root", "render_output_path"
 VIDEO_FOLDER = "video_folder"
 PATH_PARTS = "add_path_components"
+# These keys and `SKIPS` name extra texts for the panel. The slash keeps them apart from settings.
 OUTPUT, STILLS, DISTANT_PASSES = (
     "/output",
     "/stills",
     "/distant passes",
-)  # no setting has such a key
-SKIPS = "/skips"  # not empty if frames that exist are not rendered
-SHARE_OF_LABELS = 0.4  # as in Blender
+)
+SKIPS = "/skips"  # The text with this key is not empty if existing frames are skipped.
+SHARE_OF_LABELS = 0.4  # Blender's own panels give labels this share of a row's width.
 _SUBTYPES = {
     "file_path": "FILE_PATH",
     "dir_path": "DIR_PATH",
@@ -46,20 +47,21 @@ _SUBTYPES = {
 _PATHS = ("file_path", "dir_path", "hashed_file_path")
 _NUMBERS = {"int32": (props.IntProperty, int), "float": (props.FloatProperty, float)}
 _LIMITS = ("min", "max", "soft_min", "soft_max")
-_WHOLE_NUMBERS = ("step", "precision")  # other arguments for numbers
+_WHOLE_NUMBERS = ("step", "precision")  # A float property takes these arguments as integers.
 
-_group = None  # the registered class
-_type = None  # its job type
-_shown: dict[str, dict[str, str]] = {}  # by scene
+_group = None  # This is the registered `PropertyGroup` class that has the settings.
+_type = None  # This is the job type whose settings are registered.
+# For each scene name, this has the texts that the panel shows, by setting.
+_shown: dict[str, dict[str, str]] = {}
 _errors: dict[str, dict[str, str]] = {}
 stale = True
 
 
 def apply_job_type(scene):
-    """Create the settings of a scene's job type; return the type, None if it is unknown.
+    """Register the settings of a scene's job type as properties, and return the type or None.
 
-    Only after a click or in a script, or if there are no settings yet: Blender crashes if a
-    property is removed while people edit it.
+    Call this only after a click, in a script, or while no settings are registered. Blender crashes
+    if a property is removed while the artist is editing it.
     """
     wanted = session().watch.view.job_type(scene.flamenco_p2p.job_type)
     if wanted is None:
@@ -72,7 +74,10 @@ def apply_job_type(scene):
 
 
 def choices(scene):
-    """Return what the artist changes when a submission complains about frames or their place."""
+    """Return the values that the artist may change after a submission was refused.
+
+    They cover the frames and their output. If they differ later, the refusal is out of date.
+    """
     render, chosen = scene.render, scene.flamenco_p2p
     job_type = current_job_type(scene)
     return (
@@ -84,7 +89,7 @@ def choices(scene):
 
 
 def current_job_type(scene):
-    """Return the job type of the present settings, if it is the scene's."""
+    """Return the scene's job type if its settings are the registered ones, else None."""
     return _type if _type is not None and _type.name == scene.flamenco_p2p.job_type else None
 
 
@@ -97,12 +102,12 @@ def chosen_values(scene, job_type):
         if one.shown and one.editable and not (one.linkable and getattr(group, LINK + one.key))
     }
     if scene.flamenco_p2p.output == "SCENE" and has_scene_output(job_type):
-        chosen.pop(OUTPUT_ROOT, None)  # only for new folders
+        chosen.pop(OUTPUT_ROOT, None)  # The output root only applies to jobs that get a new folder.
     return chosen
 
 
 def _register_properties(job_type):
-    """Register the properties, without arguments that Blender rejects."""
+    """Register a job type's settings as properties, without limits that Blender rejects."""
     global _group, _type
     unregister_properties()
     for limited in (True, False):
@@ -113,7 +118,7 @@ def _register_properties(job_type):
         except ValueError:
             if not limited:
                 raise
-            continue  # the limits are invalid
+            continue  # Blender has rejected the limits, so the next round leaves them out.
         break
     setattr(bpy.types.Scene, NAME, props.PointerProperty(type=group))
     _group, _type = group, job_type
@@ -189,7 +194,8 @@ def _property(setting, *, limited):
     return props.BoolProperty(default=bool(default), **arguments)
 
 
-def _shown_getter(key):  # Blender checks the number of a getter's parameters
+# Blender checks the number of a getter's parameters, so the key is passed in a closure.
+def _shown_getter(key):
     return lambda group: shown_value(group.id_data, key)
 
 
@@ -212,7 +218,7 @@ def has_scene_output(job_type):
 def scene_output(scene, job_type, given, **more):
     """Return where Blender would save the frames; None if the job gets a folder of its own.
 
-    `given`: the chosen values of the job's settings. Raises `FarmError`.
+    `given` has the values that the artist has chosen for the job's settings. Raises `FarmError`.
     """
     is_chosen = scene.flamenco_p2p.output == "SCENE" and has_scene_output(job_type)
     if not is_chosen or given.get(OUTPUT_ROOT) or given.get(OUTPUT_PATH):
@@ -226,7 +232,7 @@ def scene_output(scene, job_type, given, **more):
 
 
 class Context:
-    """Blender's context with another scene."""
+    """Stands in for `bpy.context` in the expressions of settings, but has the given scene."""
 
     def __init__(self, scene):
         self.scene = scene
@@ -242,9 +248,9 @@ def file_name():
 
 
 def evaluate_settings(scene, job_type, given, job_name=""):
-    """Return the values of all settings, and an error message for each one without a value.
+    """Return the values of all settings, and an error message for each setting without a value.
 
-    `job_name`: for expressions; by default, the scene's.
+    Expressions see `job_name` as the job's name. It defaults to the name in the scene's options.
     """
     blendfile = bpy.data.filepath
     given = dict(given)
@@ -263,7 +269,7 @@ def evaluate_settings(scene, job_type, given, job_name=""):
 
 
 def update_shown(scene):
-    """Update the texts for the panel; return whether they have changed."""
+    """Evaluate the settings for display in the panel, and return whether any text has changed."""
     global stale
     if (job_type := current_job_type(scene)) is None:
         return False
@@ -271,7 +277,7 @@ def update_shown(scene):
     root = bpy.path.abspath(given.get(OUTPUT_ROOT) or default_output_root(bpy.data.filepath))
     try:
         output = scene_output(scene, job_type, given, patience_s=0.5)
-    except FarmError:  # while it is being typed; a submission says why
+    except FarmError:  # The path may be half typed. A submission reports the error if it remains.
         output, given = None, given | {OUTPUT_PATH: scene.render.filepath}
     found, errors = evaluate_settings(scene, job_type, given)
     texts = {key: str(value) for key, value in found.items()}
@@ -291,7 +297,7 @@ def update_shown(scene):
 
 
 def are_known(scene):
-    """Return whether a scene's settings were evaluated since `mark_stale`."""
+    """Return whether the panel's texts for a scene's settings are evaluated and up to date."""
     return scene.name in _shown and not stale
 
 
@@ -313,15 +319,17 @@ def has_frames(scene):
 
 
 def draw(layout, scene):
-    """Draw the settings; those for new folders only if the job gets one."""
+    """Draw the job type's settings. Settings for a new folder appear only if the job gets one."""
     job_type = current_job_type(scene)
     if job_type is None:
         return
-    if session().watch.view.job_type(job_type.name) not in (None, job_type):  # it has changed
+    # The farm's job type has changed since its settings were registered.
+    if session().watch.view.job_type(job_type.name) not in (None, job_type):
         layout.operator("flamenco_p2p.refresh", text="Update the Settings", icon="FILE_REFRESH")
     group = getattr(scene, NAME)
     has_choice = has_scene_output(job_type)
-    hidden = {FRAMES} if hasattr(group, FRAMES) else set()  # they are at the top
+    # The field for frames is at the top of the main panel.
+    hidden = {FRAMES} if hasattr(group, FRAMES) else set()
     if has_choice or job_type.name in (IMAGE_JOB_TYPE, SCRIPT_JOB_TYPE):
         hidden |= {OUTPUT_PATH}
     if has_choice and scene.flamenco_p2p.output == "SCENE":

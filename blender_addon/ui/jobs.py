@@ -36,24 +36,24 @@ STATUS_ICONS = {
     "failed": "ERROR",
     "canceled": "X",
 }
-PICTURE = 3.8  # height in rows
-WIDE = 260  # pixels; then there is room for text beside the picture
+PICTURE = 3.8  # The job's picture is this many rows high.
+WIDE = 260  # A panel of this width in pixels has room for text beside the picture.
 CHANGE, SAMPLES = "flamenco_p2p.change_job", "flamenco_p2p.choose_samples"
 SUBMIT, FRAMES = "flamenco_p2p.submit_job", "frames"
 FINAL_VIDEO, MAKES_VIDEO = "flamenco_p2p.make_final_video", "make-final-video"
 RENDERS_FRAMES = "render-frames"
-FOLDER_BUTTONS = {  # operator and icon
+FOLDER_BUTTONS = {  # Each action on an output folder has an operator and an icon.
     MAKES_VIDEO: (FINAL_VIDEO, "FILE_MOVIE"),
     "fetch-missing": ("flamenco_p2p.revert", "IMPORT"),
 }
-MAX_PROBLEMS = 3  # lines
+MAX_PROBLEMS = 3  # A job shows at most this many lines of problems.
 OLD_FILES = "from the old scene, as it was submitted. For the present one, press Render"
 ACTIONS_BY_STATUS = {
     **dict.fromkeys(("active", "queued"), (PAUSE, CANCEL)),
     **dict.fromkeys(("pause-requested", "paused"), (RESUME, CANCEL)),
     **dict.fromkeys(("failed", "canceled"), (REQUEUE,)),
 }
-ACTIONS = {  # label, icon and tooltip
+ACTIONS = {  # Each action on a job has a label, an icon and a tooltip.
     PAUSE: ("Pause", "PAUSE", "Finish running frames first"),
     RESUME: ("Resume", "PLAY", f"Render the rest {OLD_FILES}"),
     REQUEUE: ("Try the Same Files Again", "FILE_REFRESH", f"Render missing frames {OLD_FILES}"),
@@ -66,7 +66,10 @@ ACTIONS = {  # label, icon and tooltip
 
 
 def draw_main(layout, width, job, left_out=()):
-    """Draw a job in rows that keep their places. `left_out`: topics that the panel has already."""
+    """Draw the panel's main job, in rows that keep their places as the job goes on.
+
+    Notices with a topic in `left_out` are skipped, as the panel shows them elsewhere.
+    """
     row = layout
     if width >= WIDE:
         row = layout.split(factor=(PICTURE + 0.6) * widgets.UNIT / (width - widgets.MARGINS))
@@ -91,7 +94,8 @@ def draw_main(layout, width, job, left_out=()):
         return
     elif job.has_ended and job.ended:
         layout.label(text=f"Ended at {clock_text(job.ended)}", icon="TIME")
-    else:  # a note must not move what is below it
+    # This line holds the place of a note, so that the rows below do not move when one appears.
+    else:
         layout.label(text=f"On {counted(job.machines, 'machine')}", icon="NETWORK_DRIVE")
 
 
@@ -111,7 +115,11 @@ def _scene_state(job):
 
 
 def draw_row(layout, job, *, is_replaced):
-    """Draw a job in one line; unless it was submitted again, also what it needs."""
+    """Draw a job in the list of earlier jobs.
+
+    Its problems and their buttons are left out if `is_replaced` says that a newer job has followed
+    it.
+    """
     notes = job_notes(job)
     is_chosen = versions.is_in_folder(job)
     state = "In the folder" if is_chosen else short_job_text(job)
@@ -140,7 +148,7 @@ def _draw_name(layout, job, state, details=""):
 
 
 def _draw_notes(layout, notes):
-    """Draw the first note and further problems; the tooltip of the last line has the rest."""
+    """Draw a job's first notice and its further problems. The last line's tooltip has the rest."""
     shown = [notes[0], *(one for one in notes[1:] if one.is_problem)][:MAX_PROBLEMS]
     for note in shown:
         rest = [one for one in notes if one not in shown] if note is shown[-1] else []
@@ -153,10 +161,13 @@ def _draw_note(layout, note, details):
 
 
 def _draw_folder_action(layout, job):
-    """Draw what the folder needs first, or offers. That may concern another version of the job."""
+    """Draw the button for the most urgent action on the job's output folder.
+
+    The action applies to the version that is in the folder, which may be another job.
+    """
     folder = job.in_folder
     action = next((one for one in (folder.action, *folder.offers) if one.kind), None)
-    if not folder.job_id:  # the node cannot tell
+    if not folder.job_id:  # The node does not know which version is in the folder.
         _draw_final_video(layout, job, () if job.as_version.is_replaced else job.offers)
     elif action and action.kind in FOLDER_BUTTONS:
         operator, icon = FOLDER_BUTTONS[action.kind]
@@ -166,11 +177,13 @@ def _draw_folder_action(layout, job):
 
 
 def _draw_remedy(layout, job):
-    """Draw the buttons for what a job waits for; return whether there are any."""
+    """Draw the buttons that get a waiting or failed job going; return whether there are any."""
     change, action = remedy_for(job), job.action
     if job.awaits_approval:
         draw_button(layout, "flamenco_p2p.show_test_frame", "Show Test", job=job.id)
-        if job.is_outdated and is_open(job):  # that cancels the test; its menu has Resume
+        # Submitting the present scene cancels the outdated test. The job's menu still offers
+        # Resume.
+        if job.is_outdated and is_open(job):
             draw_button(layout, SUBMIT, "Render Present Scene", missing_ok=False)
         else:
             draw_button(layout, CHANGE, "Render All", job=job.id, wish=RESUME, is_remedy=True)
@@ -192,7 +205,7 @@ def _draw_remedy(layout, job):
 def _draw_results(layout, job, *, with_folder):
     if is_one_image(job.type, job.settings) and not job.has_ended:
         draw_button(layout, "flamenco_p2p.show_image", "Show Image", job=job.id)
-    else:  # without a folder, it shows the farm's picture
+    else:  # Without a folder, the button shows the farm's picture of the frame.
         folder = "" if job.as_version.is_replaced else job.folder
         draw_button(layout, "flamenco_p2p.show_frame", "Show Frame", job=job.id, folder=folder)
     if with_folder and job.folder:
@@ -205,7 +218,7 @@ def _draw_final_video(layout, job, actions):
 
 
 def draw_menu(layout, job):
-    """The harmless entries are first: the menu opens under the pointer."""
+    """Draw a job's menu. Harmless entries come first, since the menu opens under the pointer."""
     _draw_results(layout, job, with_folder=True)
     versions.draw_save_scene(layout, job)
     _draw_final_video(layout, job, [*job.offers, *(a for one in job.notices for a in one.actions)])
@@ -285,7 +298,8 @@ class FLAMENCO_P2P_OT_change_job(bpy.types.Operator):
 
     def execute(self, _context):
         job = session().watch.view.job(self.job) if self.is_remedy else None
-        if job and remedy_for(job) != self.wish:  # a popup stays open
+        # A popup is not redrawn, so its button may be out of date by now.
+        if job and remedy_for(job) != self.wish:
             self.report({"INFO"}, "The job no longer needs this")
             return {"CANCELLED"}
         if self.wish in (ALLOW_CPU, "continue", DISMISS):
@@ -332,7 +346,7 @@ class FLAMENCO_P2P_OT_choose_samples(bpy.types.Operator):
     bl_options = {"INTERNAL"}
 
     job: StringProperty(options={"HIDDEN"})
-    samples: IntProperty(options={"HIDDEN"})  # 0: its own
+    samples: IntProperty(options={"HIDDEN"})  # The value 0 keeps the job's own samples.
 
     @classmethod
     def description(cls, _context, properties):
@@ -398,7 +412,7 @@ class FLAMENCO_P2P_OT_job_failed(bpy.types.Operator):
         draw_button(row, SAMPLES, f"Use {offered} Samples", job=late.id, samples=offered)
 
     def execute(self, context):
-        """The buttons do the work."""
+        """Only note that the popup has closed, since its buttons have their own operators."""
         self.cancel(context)
         return {"FINISHED"}
 

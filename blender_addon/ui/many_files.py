@@ -38,7 +38,9 @@ class FLAMENCO_P2P_OT_submit_files(bpy.types.Operator):
     output: EnumProperty(name="Output", items=OUTPUTS, default="NEW")
 
     def invoke(self, context, _event):
-        self.filename = ""  # else Blender fills in the open file, and no selection would mean that
+        # Blender would fill in the open file's name, and then choosing no file would render that
+        # file.
+        self.filename = ""
         context.window_manager.fileselect_add(self)
         return {"RUNNING_MODAL"}
 

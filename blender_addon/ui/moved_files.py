@@ -1,4 +1,4 @@
-"""Points a file's data to the places to which its files have moved.
+"""Changes the paths in the open .blend to the places to which missing files have moved.
 
 Blender's *Find Missing Files* would guess: it takes the largest file of a name below a folder, and
 does so for all missing files.
@@ -16,11 +16,14 @@ _WITH_NODES = ("materials", "lights", "worlds")
 
 
 def point_to(places):
-    """`places`: the new path of each missing file, by its absolute former one."""
+    """Change the paths of moved files in the open .blend.
+
+    `places` maps the former absolute path of each missing file to its new path.
+    """
     places = {_normalized(old): os.path.normpath(new) for old, new in places.items()}
     for owner, name in _path_properties():
         if new := places.get(_absolute(old := getattr(owner, name))):
-            # Else an image would be loaded again, and lose what was painted.
+            # Setting `filepath` would reload the image, and lose what was painted on it.
             is_kept = isinstance(owner, bpy.types.Image) and (owner.is_dirty or owner.packed_file)
             setattr(owner, "filepath_raw" if is_kept else name, _like(old, new))
     for strip in (one for one in _strips() if one.type == "IMAGE" and one.elements):
@@ -30,7 +33,7 @@ def point_to(places):
 
 
 def _absolute(path):
-    """Resolve a path of the open file as the node does."""
+    """Return the absolute form of a path in the open .blend, resolved as the node resolves it."""
     is_absolute = path.startswith(("/", "\\")) or path[1:3] in (":/", ":\\")
     if path.startswith("//") or not is_absolute:
         path = f"{os.path.dirname(bpy.data.filepath)}/{path.removeprefix('//')}"  # noqa: PTH120
@@ -43,7 +46,7 @@ def _normalized(path):
 
 def _like(old, new):
     """Return the new path, relative if the old one is."""
-    with suppress(ValueError):  # it is on another drive
+    with suppress(ValueError):  # A file on another drive has no relative path.
         return bpy.path.relpath(new) if old.startswith("//") else new
     return new
 

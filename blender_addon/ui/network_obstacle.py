@@ -16,13 +16,17 @@ _OPERATORS = {
 
 
 def line_of(obstacle):
-    """Return the icon, the line and the details."""
+    """Return the icon, the status line and the details that describe a network obstacle."""
     return "LOCKED" if obstacle.action == "trust" else "ERROR", obstacle.line, obstacle.details
 
 
 def draw_action(layout, obstacle, details):
-    """Draw the button. Its tooltip has the `details`, so that the line need not be a control."""
-    if obstacle.action == "trust":  # nothing needs a repair, so this must not look like one
+    """Draw the button for a network obstacle.
+
+    Its tooltip has the `details`, so that the status line can be a plain label.
+    """
+    # An untrusted network is no fault, so this button must not look like a repair.
+    if obstacle.action == "trust":
         row = layout.row()
         row.alignment, row.active = "RIGHT", False
         draw_button(row, "flamenco_p2p.trust_network", "Details…", emboss=False, details=details)

@@ -20,12 +20,15 @@ from . import job_settings
 from .job_request import request_for
 from .session import has_unsaved_changes, session
 
-ASK_EVERY_S = 5.0  # a texture may be painted meanwhile
+ASK_EVERY_S = 5.0  # The question is repeated, since a texture file may change at any time.
 TOOLTIP = "Save the file, and render the frames that differ from its earlier versions"
 
 
 class Subject(NamedTuple):
-    """What the node is asked about. After a change of `state`, the answer is only a hint."""
+    """Identifies the scene for which the node is asked which frames have changed.
+
+    Once `state` has changed, the node's earlier answer is only a hint.
+    """
 
     blendfile: str = ""
     scene: str = ""
@@ -38,7 +41,11 @@ class Subject(NamedTuple):
 
 
 class NewVersion:
-    """The last answer, and what it is about. It only words the button: a click asks again."""
+    """Asks the node which frames have changed since the last version, and keeps its answer.
+
+    The answer only chooses the render button and its text. A click on the button asks the node
+    again.
+    """
 
     def __init__(self):
         self._answer, self._only = ChangedFrames(), ""
@@ -46,7 +53,7 @@ class NewVersion:
         self._request, self._questions, self._due_s = None, [], 0.0
 
     def update(self, scene):
-        """Ask if needed; return whether the button may have changed."""
+        """Ask the node for changed frames if due; return whether the button may have changed."""
         subject = _subject(scene)
         if is_new := subject != self._asked:
             self._asked, self._request, self._due_s = subject, None, 0.0
@@ -63,13 +70,14 @@ class NewVersion:
         return is_new
 
     def is_due(self, scene):
-        """Return whether an answer is about to arrive."""
+        """Return whether a question to the node is pending, or is about to be sent."""
         return self._request is not None or self._asked != _subject(scene)
 
     def offer(self, scene):
-        """Return the text and the arguments of a button that keeps frames; None if none can be.
+        """Return the text and the arguments of a render button that keeps unchanged frames.
 
-        It must be right before the node answers, since Blender does not redraw a popover.
+        The result is None if no frames can be kept. The button must be right even before the node
+        answers, since Blender does not redraw a popover.
         """
         if not _can_ask(scene):
             return None
@@ -94,7 +102,10 @@ class NewVersion:
         return is_fresh and is_same and not has_unsaved_changes()
 
     def tooltip(self, scene):
-        """The node compares saved files, so its answer says nothing about later edits."""
+        """Return the tooltip of the render button that keeps unchanged frames.
+
+        The node compares saved files, so its estimate is left out while there are unsaved edits.
+        """
         is_fresh = self._answered == _subject(scene) and not has_unsaved_changes()
         if self._only and self._only == scene.flamenco_p2p.frames:
             return self._answer.sentence.removesuffix(".")
@@ -103,7 +114,11 @@ class NewVersion:
 
 @bpy.app.handlers.persistent
 def note_edit(_scene, depsgraph):
-    """Blender also counts selecting, or typing into the panel, as unsaved changes."""
+    """Note that the artist has edited the scene's data, which makes its last job out of date.
+
+    Blender's own flag for unsaved changes is not enough. It is also set by selecting an object, or
+    by typing into the panel.
+    """
     others = (one for one in depsgraph.updates if not isinstance(one.id, bpy.types.Scene))
     if has_unsaved_changes() and any(others):
         session().edited_s = math.inf
@@ -116,7 +131,7 @@ def is_open(job):
 
 
 def with_edits(job):
-    """Return a job as out of date also after edits that the node has not compared yet."""
+    """Return the job marked as out of date if the scene has edits that the node has not seen."""
     is_edited = session().edited_s > session().watch.compared_s and is_open(job)
     return replace(job, is_outdated=True) if is_edited else job
 
@@ -153,7 +168,8 @@ def _is_being_rendered():
 
 def _can_ask(scene):
     node = session().watch.view.node
-    skips = job_settings.shown_value(scene, job_settings.SKIPS)  # it keeps what exists anyway
+    # With Overwrite off, a job keeps the existing frames anyway.
+    skips = job_settings.shown_value(scene, job_settings.SKIPS)
     return bpy.data.filepath and node and node.is_here and not skips
 
 
@@ -163,12 +179,16 @@ def _questions(scene):
     choices = dict.fromkeys((scene.flamenco_p2p.frames, ""))
     try:
         return [request_for(scene, only=only).for_own_node() for only in choices]
-    except FarmError:  # a click says why
+    except FarmError:  # A click on the render button reports this error.
         return []
 
 
 def _ask(client, questions):
-    """Prefer typed frames in a whole version, if the last one has all the others."""
+    """Ask the node which frames to render; return the typed frames that apply, and its answer.
+
+    Typed frames apply only if the last version can supply all other frames. Otherwise the answer is
+    for the whole scene, and the typed frames are "".
+    """
     for body in questions:
         only, answer = body["only_frames"], client.changed_frames(body)
         if not only or (answer.kept and answer.count == count_frames(only)):

@@ -21,7 +21,7 @@ DIALOG_WIDTH = 420
 
 
 def draw(layout, width, view):
-    """Draw the way to a node on this machine; nothing while it runs and is up to date."""
+    """Draw the buttons that start or update this machine's node, unless it runs and is current."""
     column = layout.column(align=True)
     if (starting := session().starting) is not None:
         column.label(text=starting.progress, icon="SORTTIME")
@@ -34,12 +34,12 @@ def draw(layout, width, view):
 
 
 def offers_report(view):
-    """Return whether something is wrong with this machine's node, so that `draw` has the button."""
+    """Return whether this machine's node has a fault, for which `draw` offers Report a Problem."""
     return view.is_frozen or _start_error(view) is not None
 
 
 def _start_error(view):
-    """Return why the last start has failed, unless the node runs by now as it should."""
+    """Return why the node's last start has failed; None if it has not, or runs properly by now."""
     error = session().start_error
     is_over = _runs_here(view) and not view.setup.is_outdated
     return None if is_over or isinstance(error, own_program.NotRemoved) else error
@@ -48,7 +48,9 @@ def _start_error(view):
 def _draw_start(column, width, view):
     setup = view.setup
     if (obstacle := setup.obstacle) is not None and not _runs_here(view):
-        if obstacle != NO_DOWNLOAD or view.node is None:  # else people may want only to submit
+        # An add-on without a node is fine while it is connected: the artist may only want to
+        # submit.
+        if obstacle != NO_DOWNLOAD or view.node is None:
             _draw_problem(column, width, obstacle, "INFO")
         if view.node is not None:
             column.operator("flamenco_p2p.get_node", icon="URL")
@@ -57,7 +59,8 @@ def _draw_start(column, width, view):
         return
     if _runs_here(view):
         column.operator("flamenco_p2p.start_node", text="Update This Machine", icon="IMPORT")
-    elif view.is_frozen:  # or a silent program has the port of a killed node; only a start tells
+    # Another, silent program may have taken the port of a killed node. Only a new start can tell.
+    elif view.is_frozen:
         column.operator("flamenco_p2p.start_node", text="Start the Node Again", icon="PLAY")
     else:
         column.operator("flamenco_p2p.start_node", icon="PLAY").has_checkbox = True
@@ -72,7 +75,8 @@ def draw_preferences(layout, width, view):
         return
     if _runs_here(view):
         if current.starts_at_login is None:
-            current.starts_at_login = False  # until the node has answered
+            # The checkbox shows as off until the node has answered.
+            current.starts_at_login = False
             _ask_autostart(None)
         layout.prop(preferences(), "start_at_login")
     if view.setup.is_unpacked:
@@ -94,7 +98,7 @@ def _draw_problem(column, width, error, icon):
 
 
 def starts_at_login(stored):
-    """Return what a running node does; else the choice for its start."""
+    """Return the value of *Start at Login*: the running node's, or else the stored preference."""
     current = session()
     if current.starts_at_login is None or not _runs_here(current.watch.view):
         return stored.wants_start_at_login
@@ -108,10 +112,14 @@ def set_start_at_login(stored, is_on):
 
 
 def _start(reporter, at_login, blender, farm):
-    """Return the outcome for people. `at_login`: None leaves it as it is."""
+    """Start this machine's node, and return a sentence on the outcome.
+
+    `at_login` says whether the node should start at login. None leaves that setting as it is.
+    """
     client = FarmClient(start_node(reporter, blender=blender, farm=farm))
     try:
-        if at_login is not None and client.autostart() != at_login:  # a start at boot stays
+        # An autostart that is already on is not set again, as it may be a start at boot.
+        if at_login is not None and client.autostart() != at_login:
             client.autostart({"is_on": at_login})
     except FarmError as error:
         raise FarmError("The node runs, but Start at Login has failed.", str(error)) from error
@@ -134,7 +142,10 @@ def _ask_autostart(change):
 
 
 def _change_node(operator, text, work):
-    """Do one change at a time. The timer shows `text` and the result; without a window, wait."""
+    """Start or remove this machine's node in a thread, unless such a change is running already.
+
+    The timer shows `text`, and later the result. Without a window, this function waits for the end.
+    """
     close_popups()
     if (current := session()).starting is None:
         current.starting = Background("changes the node", work, text)
@@ -157,7 +168,8 @@ To undo this, see the add-on's preferences"""
     bl_idname = "flamenco_p2p.start_node"
     bl_label = "Add This Machine to the Farm"
 
-    has_checkbox: BoolProperty(options={"HIDDEN", "SKIP_SAVE"})  # Start at Login was beside it
+    # True if the checkbox Start at Login was shown beside the button.
+    has_checkbox: BoolProperty(options={"HIDDEN", "SKIP_SAVE"})
 
     def execute(self, _context):
         farm = session().watch.fallback_address or origin().get("url", "")

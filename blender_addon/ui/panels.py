@@ -31,13 +31,16 @@ from .session import session
 from .timer import panel_drawn, panel_opens
 from .widgets import draw_button, draw_field, draw_text, panel_width
 
-SMALL_BUTTON = 50  # pixels
-STATUS_BAR_WIDTH = 80  # characters; more would push the button out of the window
-MAX_WITHOUT_TEST = 4  # jobs with so few frames need no test frames
+SMALL_BUTTON = 50  # A small button is about this many pixels wide.
+# More characters than this would push the status bar's button out of the window.
+STATUS_BAR_WIDTH = 80
+MAX_WITHOUT_TEST = 4  # A job with at most this many frames gets no Test button.
 
-PATIENCE_S = 10.0  # a node that has just started compiles its job types first
-CHECKS_S = 3.0  # a large scene is not checked, nor compared with its job, to the end
-FILES_S = 1.0  # submitting finds missing files, too
+# The popover waits at most this long for a newly started node, which first compiles its job types.
+PATIENCE_S = 10.0
+CHECKS_S = 3.0  # The popover waits at most this long for the checks of a large scene.
+# The popover waits at most this long for the check of files. Submitting finds missing files, too.
+FILES_S = 1.0
 POLL_S = 0.05
 
 
@@ -65,11 +68,11 @@ class FLAMENCO_P2P_PT_farm(OutputProperties, bpy.types.Panel):
 
 
 class FLAMENCO_P2P_PT_popover(bpy.types.Panel):
-    """The same, for the button in the status bar"""
+    """Render on all your machines"""
 
     bl_idname = "FLAMENCO_P2P_PT_popover"
     bl_label = "Render Farm"
-    bl_space_type = "TOPBAR"  # where no panels are, except for those of buttons
+    bl_space_type = "TOPBAR"  # The top bar draws no panels, so this one appears only as a popover.
     bl_region_type = "HEADER"
     bl_ui_units_x = widgets.POPOVER_UNITS
 
@@ -81,7 +84,10 @@ class FLAMENCO_P2P_PT_popover(bpy.types.Panel):
 
 
 def draw(layout, width, scene):
-    """What comes and goes while a job runs is last, so that nothing moves under the pointer."""
+    """Draw the main panel.
+
+    Rows that come and go while a job runs are last, so that no button moves under the pointer.
+    """
     view = session().watch.view
     # In a popover, buttons would otherwise act as in scripts: Blender would wait for them.
     layout.operator_context = "INVOKE_DEFAULT"
@@ -94,7 +100,8 @@ def draw(layout, width, scene):
         draw_main(layout.box().column(align=True), width, with_edits(job), left_out)
     farm.draw(layout, width, view)
     _draw_speed_up(layout, width, scene, view.jobs)
-    if (old := superseded_job(view.jobs)) is not None:  # its late frames would lie among the new
+    # The old job's late frames would end up among the new job's frames, so offer to cancel it.
+    if (old := superseded_job(view.jobs)) is not None:
         sentence = f"{view.jobs[0].title} includes all frames of {old.title}"
         finding = Finding(sentence, f"Cancel {old.title}", CHANGE, {"job": old.id, "wish": CANCEL})
         _draw_finding(layout, width, finding, "INFO")
@@ -124,7 +131,8 @@ def _draw_next_job(layout, width, scene):
     row = value_row(column, "Done By")
     row.alert = problem is not None
     draw_field(row, scene.flamenco_p2p_conditions, "done_by", "Any time")
-    if problem is not None:  # in the place of a row, as it comes and goes with each letter
+    # The error replaces the Output row, as an extra row would come and go with each typed letter.
+    if problem is not None:
         widgets.draw_line(column, short_text(problem.problem), "ERROR", str(problem))
     elif path := _output_path(scene):
         folder = Path(bpy.data.filepath).parent
@@ -134,7 +142,7 @@ def _draw_next_job(layout, width, scene):
 
 
 def _deadline(scene):
-    """Return the button's words for the deadline, and what is wrong with the typed times."""
+    """Return the deadline as words for the render button, and any error in the typed times."""
     try:
         instant = chosen_conditions(scene).get("done_by")
     except FarmError as error:
@@ -143,7 +151,7 @@ def _deadline(scene):
 
 
 def _draw_buttons(top, row, width, scene, due):
-    """Draw the button that says what it renders, and small ones for its alternatives."""
+    """Draw the main render button, and small buttons for its alternatives, such as Test."""
     count, job_type = count_frames(shown_value(scene, FRAMES)), job_settings.current_job_type(scene)
     frames = "Missing Frames" if shown_value(scene, job_settings.SKIPS) else counted(count, "Frame")
     text, icon, arguments = f"Render {frames}" if count else "Submit", "RENDER_ANIMATION", {}
@@ -197,7 +205,7 @@ def _draw_findings(layout, width, scene):
     """Draw each problem once, with its buttons."""
     current = session()
     error, findings = current.submission_error, [*checks.findings, *saved_file.findings()]
-    if isinstance(error, FilesMoved | FramesExist):  # a dialog asks about it
+    if isinstance(error, FilesMoved | FramesExist):  # A dialog asks the artist about these errors.
         return
     if error and not (isinstance(error, NeedsConsent) and saved_file.blocked):
         findings.append(Finding(error.problem, details=str(error)))
@@ -223,7 +231,7 @@ def _draw_findings(layout, width, scene):
 
 
 def _draw_finding(layout, width, finding, icon):
-    """Return the row of its button."""
+    """Draw a problem and its button, and return the button's row for further buttons."""
     details = finding.details or finding.sentence
     draw_text(layout, width, short_text(finding.sentence), icon, details)
     row = layout.row(align=True)
@@ -250,7 +258,7 @@ class FLAMENCO_P2P_PT_jobs(Subpanel, bpy.types.Panel):
     bl_options = {"HIDE_HEADER"}
 
     def draw(self, _context):
-        """Draw nothing: studios name this released panel as the parent of their own."""
+        """Draw nothing. This panel remains because studios use it as their panels' parent."""
 
 
 class FLAMENCO_P2P_PT_variants(Subpanel, bpy.types.Panel):
@@ -333,7 +341,8 @@ class FLAMENCO_P2P_OT_open_panel(bpy.types.Operator):
     bl_idname = "flamenco_p2p.open_panel"
     bl_label = "Render Farm"
 
-    output: StringProperty(options={"HIDDEN", "SKIP_SAVE"})  # chosen first
+    # If set, the scene's output is changed to this choice before the panel opens.
+    output: StringProperty(options={"HIDDEN", "SKIP_SAVE"})
 
     def invoke(self, context, _event):
         if self.output:
@@ -345,7 +354,7 @@ class FLAMENCO_P2P_OT_open_panel(bpy.types.Operator):
         return {"RUNNING_MODAL"}
 
     def modal(self, context, event):
-        """Open the popover once everything in it is known: Blender does not redraw it."""
+        """Open the popover once all of its contents are known, since Blender does not redraw it."""
         if event.type != "TIMER":
             return {"PASS_THROUGH"}
         panel_drawn()

@@ -1,4 +1,7 @@
-"""Blender's properties and their values in the form of overrides (`rules/frames/overrides`)."""
+"""Converts between Blender's properties and the paths and values that a job's overrides have.
+
+`rules/frames/overrides` defines the format of overrides.
+"""
 
 import ast
 import json
@@ -16,18 +19,18 @@ from ..core.formatting import join_names
 
 _STEP = re.compile(r"""\.?(\w+)|\[((?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[^]"'])+)\]""")
 _NOT_RENDERED = ("screens", "workspaces", "window_managers", "brushes", "palettes", "libraries")
-_indexes = []  # see `indexed`
+_indexes = []  # This stack has a lookup cache of data-blocks for each active `indexed` block.
 
 
 class Found(NamedTuple):
-    path: str  # with the present names
+    path: str  # This path has the present names of data-blocks that were renamed.
     owner: Any
     name: str | int
     value: Any
 
 
 def is_path(override):
-    """Return whether an override is the path of a property, and no name such as `samples`."""
+    """Return whether an override's key is a property path, and not a short name like `samples`."""
     return "." in override or "[" in override
 
 
@@ -39,7 +42,10 @@ def is_in_data(path):
 
 @contextmanager
 def indexed():
-    """List each kind of data-block once meanwhile; Blender would go through all for each name."""
+    """Cache the data-blocks by name within a `with` block, to speed up `find`.
+
+    Blender itself would go through all data-blocks of a kind for each lookup.
+    """
     _indexes.append({})
     try:
         yield
@@ -48,9 +54,10 @@ def indexed():
 
 
 def find(path, scene, seen=None):
-    """Return the property at a path. Raises `FarmError`.
+    """Return the property at a path. Raises `FarmError` if there is none.
 
-    `seen` keeps the data-blocks that names have led to. Then they lead there after a renaming, too.
+    `seen` remembers the data-block to which each name has led. With the same `seen`, a later call
+    finds that data-block even after it was renamed.
     """
     path = with_moved_inputs(path)
     walked = re.match(r"(bpy\.data\.|(bpy\.context\.)?scene\.)?", path)[0]
@@ -76,11 +83,12 @@ def _item(items, name, path, seen):
         return item.collection if isinstance(item, bpy.types.LayerCollection) else item
 
     if _indexes and path in bpy.data.bl_rna.properties:
-        if path not in _indexes[0]:  # a local one comes before linked ones with its name
+        # The list is reversed so that a local data-block wins over linked ones of the same name.
+        if path not in _indexes[0]:
             _indexes[0][path] = dict(reversed(items.items()))
         items = _indexes[0][path]
     present, item = name, items.get(name)
-    # Only `is` is safe after an undo.
+    # An undo may have freed the remembered data-block, so it is only compared with `is`.
     if (before := seen.get((path, name))) is not None and before is not block(item):
         present, item = next(
             (one for one in items.items() if block(one[1]) is before), (name, item)
@@ -94,7 +102,10 @@ def _item(items, name, path, seen):
 
 
 def _is_deleted(item):
-    """A deleted object stays in the file if Blender miscounts its users, as after `scene.copy`."""
+    """Return whether the artist has deleted an object that `bpy.data` still lists.
+
+    That happens if Blender miscounts the object's users, as after `scene.copy()`.
+    """
     index = _indexes[0] if _indexes else {}
     if "linked" not in index:
         owners = (*bpy.data.scenes, *(one for one in bpy.data.collections if one.users))
@@ -128,7 +139,11 @@ def clicked_path(context):
 
 
 def _user_of(block, context):
-    """Blender's field for choosing a data-block is its name. Return the property that it is for."""
+    """Return the owner and the name of the property that refers to a clicked data-block.
+
+    Blender's field for choosing a data-block reports the block's `name` as the clicked property,
+    and not the property that the field sets.
+    """
     users = [(context.scene, "world")]
     if (active := getattr(context, "object", None)) is not None:
         slots = active.material_slots[:]
@@ -141,23 +156,26 @@ def _possible_paths(owner, scene):
     block = _block_path(owner.id_data, scene)
     yield block
     with suppress(ValueError):
-        if isinstance(owner, bpy.types.NodeSocket):  # their numbers differ between versions
+        # A socket is addressed by its name, since its number differs between versions of Blender.
+        if isinstance(owner, bpy.types.NodeSocket):
             yield f"{block}.{owner.node.path_from_id()}.inputs{_key(owner.name)}"
         yield f"{block}.{owner.path_from_id()}"
-    # Blender knows no paths to the following.
+    # `path_from_id` fails for the following owners, so their possible paths are listed here.
     yield f"{block}.display.shading"
     for layer in getattr(owner.id_data, "view_layers", ()):
         start = f"{block}.view_layers{_key(layer.name)}"
         yield from (f"{start}.{name}" for name in ("cycles", "eevee", "freestyle_settings"))
         collections = [(f"{start}.layer_collection", layer.layer_collection)]
-        for path, one in collections:  # grows meanwhile
+        # The list grows during the loop, so that all nested collections are visited.
+        for path, one in collections:
             collections += [(f"{path}.children{_key(child.name)}", child) for child in one.children]
         yield from (path for path, one in collections if one == owner)
 
 
 def _block_path(block, scene):
     path = repr(block).replace(repr(scene), "scene", 1).removeprefix("bpy.data.")
-    short = re.sub(r"""(?<=['"]), ['"].*?['"]\]""", "]", path)  # libraries move with a job's files
+    # The library's path is left out if possible, since it changes when a job's files are copied.
+    short = re.sub(r"""(?<=['"]), ['"].*?['"]\]""", "]", path)
     return short if block.library and find(short, scene).value == block else path
 
 
@@ -165,7 +183,8 @@ def present_value(path, scene):
     """Return a property's value for an override. Raises `FarmError`."""
     value = find(path, scene).value
     if isinstance(value, bpy.types.ID):
-        return _block_path(value, bpy.context)  # a scene keeps its name here
+        # No scene is passed, so that a value that is a scene keeps its name in the path.
+        return _block_path(value, bpy.context)
     if value is None or isinstance(value, set):
         return str(value)
     if isinstance(value, str | int | float):
@@ -177,7 +196,7 @@ def present_value(path, scene):
 
 
 def colour_of(path, value, scene):
-    """Return the colour that an override sets as on the screen; None if it sets none."""
+    """Return the colour that an override sets, as three bytes for the screen, or None."""
     if not (is_path(path) and isinstance(value, list) and len(value) >= 3):
         return None
     _, owner, name, _ = find(path, scene)

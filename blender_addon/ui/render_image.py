@@ -1,10 +1,10 @@
 """*Render Image on the Farm*: submits the current frame, and shows it growing in *Render Result*.
 
-Only Escape cancels the job. Blender also ends a render when it quits or opens another file, but
-then it drops the timer that would cancel.
+Two small render engines show the image, in Blender's render thread. The scene is switched to such
+an engine only until the engine's render has begun.
 
-Two render engines show the image, in Blender's render thread. A scene has one of them only until
-its render has begun.
+Only Escape cancels the job. Blender also ends a render when it quits or opens another file, but it
+then drops the timer that would send the cancellation.
 """
 
 import tempfile
@@ -46,7 +46,8 @@ class FLAMENCO_P2P_OT_render_image(bpy.types.Operator):
     def _submit(self, how):
         try:
             result = bpy.ops.flamenco_p2p.submit_job(how, job_type=IMAGE_JOB_TYPE)
-        except RuntimeError as error:  # it has reported an error
+        # Blender raises this error if the called operator has reported one.
+        except RuntimeError as error:
             self.report({"ERROR"}, str(error).removeprefix("Error: ").strip())
             return {"CANCELLED"}
         return {"CANCELLED"} if "CANCELLED" in result else {"FINISHED"}
@@ -74,7 +75,10 @@ class FLAMENCO_P2P_OT_show_image(bpy.types.Operator):
 
 
 def _show(scene, client, job):
-    """Yield the time until the next step, from the first picture to the last."""
+    """Show a job's image in *Render Result*, from its first partial render to the finished image.
+
+    A timer drives this generator, which yields the pause in seconds before its next step.
+    """
     stop_following()
     temporary = tempfile.TemporaryDirectory(
         prefix="image-", dir=bpy.app.tempdir, ignore_cleanup_errors=True
@@ -100,9 +104,10 @@ def _show(scene, client, job):
 
 
 def _is_as_submitted(scene, job):
-    """Return whether the open scene is still the job's.
+    """Return whether the open scene is still as it was when the job was submitted.
 
-    Otherwise its compositor and stamps would make another image, and save it as another frame.
+    An edited scene's compositor and stamps would make another image from the job's layers, and
+    might save it as another frame.
     """
     wanted = job.settings.get("scene", scene.name), str(job.settings.get("frames"))
     is_edited = has_unsaved_changes() or session().saves != session().saves_of_job
@@ -111,25 +116,28 @@ def _is_as_submitted(scene, job):
 
 
 def _render(scene, engine):
-    """Render a scene with an engine, in the window; yield pauses until that has ended."""
+    """Start a render of the scene with one of the add-on's engines; yield pauses until it ends."""
     own, engine.has_begun = scene.render.engine, False
     if not engine.is_registered:
         bpy.utils.register_class(engine)
     scene.render.engine = engine.bl_idname
     try:
         click(bpy.ops.render.render, scene=scene.name)
-        # If an engine begins while the script of a panel draws, Blender stays read-only for all
-        # scripts after the render. So the window waits, but not for long.
+        # If an engine begins while a panel's script is drawing, Blender's data stays read-only for
+        # all scripts after the render. So the main thread sleeps until the engine has begun, up to
+        # a limit.
         for _ in _pauses_until_begun(engine):
             time.sleep(POLL_S)
         yield from _pauses_until_begun(engine)
-    except RuntimeError as error:  # for instance, it has no camera
+    # Blender refuses to render a scene without a camera, for instance.
+    except RuntimeError as error:
         show_message(f"The farm goes on, but Blender cannot show the image: {error}", "WARNING")
     scene.render.engine = own
     while _is_rendering(unknown=engine is Growing and not (engine.work.done or engine.was_stopped)):
         yield POLL_S
     if hasattr(bpy.app, "is_job_running"):
-        bpy.utils.unregister_class(engine)  # else people could choose it
+        # A registered engine would appear in the artist's list of render engines.
+        bpy.utils.unregister_class(engine)
 
 
 def _pauses_until_begun(engine):
@@ -139,12 +147,15 @@ def _pauses_until_begun(engine):
 
 
 def _is_rendering(*, unknown=False):
-    """Return whether Blender renders; `unknown` before Blender 3.3, which does not tell."""
+    """Return whether Blender is rendering. Before 3.3 it cannot tell, so `unknown` is returned."""
     return bpy.app.is_job_running("RENDER") if hasattr(bpy.app, "is_job_running") else unknown
 
 
 def _show_file(job_id):
-    """Show the file of an image that was not made of ranges, once it is in its folder."""
+    """Wait until a job's image is delivered, and open that file in an Image Editor.
+
+    This is the fallback if the image cannot be merged from its partial renders here.
+    """
     watch = session().watch
     while (job := watch.view.job(job_id)) is not None:
         if job.has_ended and not job.undelivered:
@@ -160,9 +171,9 @@ def stop_following():
 
 
 class Growing(bpy.types.RenderEngine):
-    """Shows the ranges so far. Blender runs no compositor after it.
+    """A render engine that shows the farm's partial renders as they arrive, without compositing.
 
-    `work`: follows the job. `has_begun`, `was_stopped`: for the main thread.
+    `work` is the thread that downloads them. The main thread reads `has_begun` and `was_stopped`.
     """
 
     bl_idname = "FLAMENCO_P2P_GROWING"
@@ -180,7 +191,8 @@ class Growing(bpy.types.RenderEngine):
             is_done, growth = work.done, work.progress
             for file in growth.files[len(shown.files) :]:
                 picture.add(file)
-            if growth != shown:  # each call draws the window again
+            # Each update redraws the window, so updates are sent only after a change.
+            if growth != shown:
                 self.update_progress(growth.share)
                 self.update_stats("", growth.text)
             shown = growth
@@ -191,7 +203,10 @@ class Growing(bpy.types.RenderEngine):
 
 
 class _Picture:
-    """The mean of the samples so far, or the finished rows above the sketch."""
+    """The unfinished image in *Render Result*, into which each partial render is merged.
+
+    It shows the mean of the samples so far, or the finished rows on top of a quick first sketch.
+    """
 
     def __init__(self, engine, layer):
         self._engine, self._layer = engine, layer
@@ -206,7 +221,7 @@ class _Picture:
             return
         try:
             passes = merging.read_range(self._engine, self._layer, file.parent, one, ["Combined"])
-        except ValueError:  # the scene has another size by now
+        except ValueError:  # The artist has changed the scene's resolution since the submission.
             return
         self._has_ranges = one.kind != merging.SKETCH
         new = passes["Combined"]
@@ -221,7 +236,10 @@ class _Picture:
 
 
 class Finished(bpy.types.RenderEngine):
-    """Passes all layers to Blender, which does the rest as after Cycles. `files`: of the image."""
+    """A render engine that hands the farm's finished layers to Blender, as if Cycles made them.
+
+    Blender then runs the compositor as usual. `files` are the image's partial renders.
+    """
 
     bl_idname = "FLAMENCO_P2P_FINISHED"
     bl_label = "Render Farm"
@@ -230,7 +248,7 @@ class Finished(bpy.types.RenderEngine):
     has_begun = False
 
     def update_render_passes(self, scene=None, renderlayer=None):
-        """Keep the sockets of Render Layers nodes."""
+        """Declare the scene's passes, so that Render Layers nodes keep their sockets."""
         merging.register_passes(self, scene, renderlayer)
 
     def render(self, depsgraph):
@@ -243,7 +261,10 @@ class Finished(bpy.types.RenderEngine):
 
 
 def whole_image(files):
-    """Return the ranges that make the newest image among files; none if this Blender lacks any."""
+    """Return the partial renders among `files` that together make up the newest image.
+
+    The result is empty if one of them is missing, or if they come from another version of Blender.
+    """
     found = [merging.read_name(one.name) for one in files if one.parent == files[-1].parent]
     found = [one for one in found if one is not None and one.kind != merging.SKETCH]
     if not found or found[-1].blender != merging.BLENDER:

@@ -23,11 +23,12 @@ from .session import copied_addons, has_unsaved_changes, preferences, session
 MAX_SHOWN = 4
 MAX_WATCHED = 50
 WATCH_EVERY_S = 2.0
-SLOWNESS_FACTOR = 3  # the pause after a slow report, as a multiple of its time
+SLOWNESS_FACTOR = 3  # After a slow report, the next one waits this many times as long as it took.
 # `checks` finds these problems in the open scene.
 CHECKED_LIVE = {"unsaved", "camera", "layers", "engine", "denoiser"}
-UNSHOWN = CHECKED_LIVE | {"outside", "built", "awaited"}  # these need no action
-UNBAKED = "unbaked"  # `checks` finds only some of these
+# The three added kinds of problems need no action.
+UNSHOWN = CHECKED_LIVE | {"outside", "built", "awaited"}
+UNBAKED = "unbaked"  # The live checks in `checks` find only some of the unbaked simulations.
 BUTTONS = {
     "addon": ("Copy It", "flamenco_p2p.copy_addon"),
     "folder": ("Copy It", "flamenco_p2p.copy_folder"),
@@ -36,25 +37,29 @@ BUTTONS = {
 
 
 class SavedFile:
-    """The last report, and the file it is about."""
+    """Asks the node to check the files of the saved .blend, and keeps its last report."""
 
     def __init__(self):
         self.preflight = None
         self.changed = True
-        self.was_unbaked_live = False  # `checks` has warned of a simulation since the last save
+        # True if `checks` has warned of an unbaked simulation since the last save.
+        self.was_unbaked_live = False
         self._request = self._profile = None
         self._path = self._after = ""
-        self._states = {}  # of the files with problems, just before the last report
+        # These are the times, sizes and modes of the files with problems before the last report.
+        self._states = {}
         self._began_s = self._watch_s = 0.0
 
     def update(self):
-        """Request a report if needed; return whether one has arrived."""
+        """Request a report on the files if needed, and return whether a new report has arrived."""
         self.was_unbaked_live |= any(finding.kind == UNBAKED for finding in checks.findings)
         path = bpy.data.filepath
         if path != self._path:
             self._path, self.preflight, self.changed = path, None, True
         if (after := awaited_job(bpy.context.scene)) != self._after:
-            self._after, self.changed = after, True  # its results do not count as missing
+            # The results of the awaited job do not count as missing files, so a new report is
+            # needed.
+            self._after, self.changed = after, True
         if self._request is not None:
             if not self._request.done:
                 return False
@@ -73,10 +78,11 @@ class SavedFile:
         return False
 
     def _shown_problems(self):
-        """Return the problems that need action, and that `checks` does not show.
+        """Return the problems that need action, and that `checks` does not show already.
 
-        Only the node sees whether a simulation zone is baked, or a bake has lost its files. But
-        once `checks` has warned of a simulation, the report would repeat that, even after a bake.
+        Only the node sees whether a simulation zone is baked, or whether a bake has lost its files.
+        But once `checks` has warned of a simulation, the node's warning is hidden: it describes the
+        saved file, and would remain even after a bake.
         """
         job_type = bpy.context.scene.flamenco_p2p.job_type
         unshown = UNSHOWN
@@ -126,7 +132,7 @@ class SavedFile:
         return tuple(one for one in self.problems if one.found_at)
 
     def findings(self):
-        """Return the worst problems."""
+        """Return the worst problems with files as findings for the panel."""
         problems = self._shown_problems()
         problems.sort(key=lambda one: not one.blocks)
         found = [_finding(one) for one in problems[:MAX_SHOWN]]
@@ -145,7 +151,10 @@ class SavedFile:
 
 
 def _file_states(paths):
-    """Return what changes with these files; their folders stand for sequences and tiles. Blocks."""
+    """Return the time, size and mode of each file and its folder, to notice changes. This blocks.
+
+    A folder's state covers image sequences and tiles, whose paths name no single file.
+    """
     states = dict.fromkeys([*map(Path, paths), *(Path(one).parent for one in paths)])
     for path in states:
         with suppress(OSError, ValueError):
@@ -156,7 +165,8 @@ def _file_states(paths):
 
 def _finding(problem):
     label, operator = BUTTONS.get(problem.kind, ("", ""))
-    if problem.found_at or problem.library:  # one button is for all; linked data cannot be changed
+    # Moved files share one button, which the panel draws. Paths in linked data cannot be changed.
+    if problem.found_at or problem.library:
         label = ""
     arguments = {"path": problem.path} if problem.kind in ("addon", "folder") else {}
     when = "At the last save: " if has_unsaved_changes() else ""
@@ -172,17 +182,19 @@ saved_file = SavedFile()
 def mark_changed(*_):
     saved_file.changed, saved_file.preflight = True, None
     saved_file.was_unbaked_live = False
-    session().submission_error = None  # it was about the file as it was before
+    # The error was about the file as it was before it was saved or opened.
+    session().submission_error = None
     session().saves += 1
     session().edited_s = min(session().edited_s, time.monotonic())
     session().watch.comparison_due_s, session().stale = 0.0, True
 
 
 def current_profile():
-    """Return what the scene needs of this Blender, in the node's format: add-ons and colours."""
+    """Describe for the node which add-ons and which colour configuration the scene needs."""
     allowed = copied_addons()
     addons = [one | {"copy": one["module"] in allowed} for one in used_addons()]
-    # Since 5.3, Blender also sets the variable for a project, whose files the node reads itself.
+    # Since 5.3, Blender also sets `OCIO` for a project's colour configuration. The node reads a
+    # project's files itself, so that value is left out.
     source = getattr(getattr(bpy.data, "colorspace", None), "ocio_config_source", "OCIO")
     colours = chosen_colours(os.environ, bpy.app.version[:2]) if source.endswith("OCIO") else ""
     return {"colours": colours, "addons": addons}

@@ -1,6 +1,6 @@
 """The options for a scene's jobs, stored in the .blend.
 
-They are stored as names and ids, since lists of job types and tags may change.
+Choices from menus are stored as names and ids, since the lists of job types and tags may change.
 """
 
 from contextlib import contextmanager
@@ -17,7 +17,8 @@ from . import job_settings
 from .job_settings import FRAMES, LINK, OUTPUT_ROOT
 from .session import preferences, session
 
-ANY = "ANY"  # in Blender, an item without an id is a heading
+# The menu item for "any tag" needs an id, as Blender shows an item without one as a heading.
+ANY = "ANY"
 
 OUTPUTS = (
     ("SCENE", "Scene Output", "Save the frames where Render Animation does"),
@@ -31,10 +32,12 @@ NO_JOB = "NONE"
 def _menu(stored_in, known, missing_label=""):
     """Return the arguments of an `EnumProperty` that stores its choice in a text property.
 
-    `known` returns the items. `missing_label`: for a choice that is not among them any more;
-    without it, the menu shows the first item.
+    `stored_in` names the text property, and `known(view)` returns the menu's items. A stored choice
+    that is no longer among them is shown with `missing_label`. Without that label, the menu shows
+    its first item.
     """
-    items = []  # Blender does not keep references to a menu's texts
+    # This list keeps the items' strings alive, since Blender holds no references to them.
+    items = []
 
     def update_items(self, _context):
         found, chosen = known(session().watch.view), getattr(self, stored_in)
@@ -83,7 +86,7 @@ def _set_name(self, name):
 
 
 def _chosen_output(self, unless_chosen=""):
-    # Before there was a choice, people chose a folder for new folders.
+    # A file from before this option existed means "New Folder" if it names an output root.
     settings = getattr(self.id_data, job_settings.NAME, None)
     by_root = "NEW" if getattr(settings, OUTPUT_ROOT, "") else ""
     remembered = getattr(preferences(), "output", "")
@@ -91,14 +94,18 @@ def _chosen_output(self, unless_chosen=""):
 
 
 def _output_index(self):
-    # In Blender's default folder, all scenes replace each other's frames until a restart clears it.
+    # Blender's default output is the temporary folder, where all scenes replace each other's frames
+    # and a restart may clear them. So such a scene gets a new folder, unless the artist chooses.
     is_default = self.id_data.render.filepath.rstrip("/\\") in DEFAULT_OUTPUTS
     return [one[0] for one in OUTPUTS].index(_chosen_output(self, "NEW" if is_default else ""))
 
 
 @contextmanager
 def output_for_scripts(scene):
-    """Treat Blender's default output like any other: no panel tells a script of another folder."""
+    """Within a `with` block, use the scene's output even if it is Blender's default folder.
+
+    The panel proposes a new folder in that case, but a script would never learn of that folder.
+    """
     chosen = scene.flamenco_p2p
     before, chosen.own_output = chosen.own_output, _chosen_output(chosen)
     try:
@@ -111,8 +118,10 @@ def _set_output(self, number):
     self.own_output = OUTPUTS[number][0]
     if (stored := preferences()) is not None:
         stored.output = self.own_output
-        bpy.context.preferences.is_dirty = True  # Blender saves them when it quits
-    job_settings.update_shown(self.id_data)  # a popover is drawn only once after a click
+        # This makes Blender save the preferences when it quits.
+        bpy.context.preferences.is_dirty = True
+    # The texts must be ready now, since a popover is redrawn only once after a click.
+    job_settings.update_shown(self.id_data)
 
 
 def _typed_frames(self):
@@ -189,7 +198,7 @@ class FlamencoP2PScene(bpy.types.PropertyGroup):
         "job waits for a graphics card, unless no machine of the farm has one",
     )
     comment: StringProperty(name="Comment", description="Comment shown with the job")
-    whole_folders: StringProperty()  # one per line
+    whole_folders: StringProperty()  # This text has one folder per line.
     also_copy: StringProperty(
         name="Also Copy",
         description="A folder to copy with everything in it, for files that scripts look for",
@@ -246,13 +255,16 @@ class FlamencoP2PConditions(bpy.types.PropertyGroup):
 
 
 def awaited_job(scene):
-    """Return the id of the job that the menu shows; the file may name one that is long done."""
+    """Return the id of the job that the scene's next job should wait for, or "".
+
+    It is read from the menu, since the stored id may name a job that was completed long ago.
+    """
     chosen = scene.flamenco_p2p_conditions
     return "" if chosen.after_menu == NO_JOB else chosen.after_menu
 
 
 def chosen_conditions(scene):
-    """Return the conditions as the farm takes them. Raises `FarmError`."""
+    """Return the scene's conditions for its next job in the API's format. Raises `FarmError`."""
     chosen = scene.flamenco_p2p_conditions
     return job_conditions(
         after=awaited_job(scene),

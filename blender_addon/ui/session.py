@@ -21,7 +21,8 @@ from ..core.problem_report import Report
 from ..core.watch import Watch
 
 PACKAGE = __package__.rpartition(".")[0]
-EXIT_WAIT_S = 0.5  # a request may take longer
+# Blender's exit waits only this long for the polling thread, even if a request is still running.
+EXIT_WAIT_S = 0.5
 
 
 class Session:
@@ -36,30 +37,46 @@ class Session:
         self.calls: list[tuple[Background, Callable | None]] = []
         self.submitting: Background[Submission, str] | None = None
         self.submitting_name = ""
-        self.submits_image = False  # of the current frame, to be shown at once
-        self.submitted_with: dict[str, Any] = {}  # the operator's arguments
-        self.first_step = ""  # of a submission that has not started yet
-        self.unlisted_job, self.submitted_s = "", 0.0  # the farm has it, but the view not yet
-        self.starting: Background[str, Any] | None = None  # or removing: this machine's node
+        # True if the submission is one image of the current frame, which is shown at once.
+        self.submits_image = False
+        # These are the arguments of the last click on a render button.
+        self.submitted_with: dict[str, Any] = {}
+        self.first_step = ""  # This text says what a submission waits for before it can start.
+        # The farm has accepted this job at this time, but the view does not list it yet.
+        self.unlisted_job, self.submitted_s = "", 0.0
+        # This work starts or removes this machine's node.
+        self.starting: Background[str, Any] | None = None
         self.start_error: FarmError | None = None
-        self.updating: Background[None, None] | None = None  # the add-on itself
-        self.reporting: Background[None, Report] | None = None  # the last report of a problem
-        self.starts_at_login: bool | None = None  # None: the node has not been asked
-        self.submission_error: FarmError | None = None  # why the last submission failed
-        self.warning = ""  # of the last submission, as of skipped empty files
-        self.files_summary = ""  # of the last submission, if that was one of saved files
-        self.changes = ""  # of the last submission: which frames it keeps, or why none
+        self.updating: Background[None, None] | None = None  # This work updates the add-on itself.
+        # This work makes the latest problem report.
+        self.reporting: Background[None, Report] | None = None
+        self.starts_at_login: bool | None = None  # None until the node has been asked.
+        # None unless the last submission has failed.
+        self.submission_error: FarmError | None = None
+        self.warning = ""  # The last submission may leave a warning, as about skipped empty frames.
+        # This sums up the last submission, if that was made in the file chooser.
+        self.files_summary = ""
+        # This sentence says which frames the last submission keeps, or why it keeps none.
+        self.changes = ""
         self.file_problems: list[str] = []
         self.submitted_file = ""
-        self._file_of_job = ""  # of the last submission that has ended
-        self.saves = 0  # how often a file was saved or opened
-        self.edited_s = -math.inf  # when edits since the last submission were saved; inf: not yet
-        self.submitted_saves = self.saves_of_job = 0  # when the last submission, and job, began
-        self.submitted_choices: object = None  # see `job_settings.choices`
-        self.told_failures: set[tuple[str, str]] = set()  # jobs of sets, each with its end
-        self.job_in_popup = ""  # it waits for an answer there
-        self.deadline = "", ""  # of the last submission: its scene, and the typed text
-        self.stale = True  # the panels have to be drawn again
+        self._file_of_job = ""  # This .blend was open when the last successful submission began.
+        self.saves = 0  # This counts how often a file was saved or opened.
+        # This is when edits since the last submission were saved. It is -inf without such edits,
+        # and inf while they are unsaved.
+        self.edited_s = -math.inf
+        # These are the values of `saves` when the last submission began, and when the last
+        # successful submission began.
+        self.submitted_saves = self.saves_of_job = 0
+        # These are the `job_settings.choices` at the last submission, to notice later changes.
+        self.submitted_choices: object = None
+        # The artist has been told of these failed jobs of sets. Each is a job's id with its end
+        # time.
+        self.told_failures: set[tuple[str, str]] = set()
+        self.job_in_popup = ""  # A popup is asking the artist about the job with this id.
+        # These are the scene's name and the typed deadline at the last submission.
+        self.deadline = "", ""
+        self.stale = True  # True if the panels have to be drawn again.
 
     @property
     def client(self) -> FarmClient:
@@ -73,7 +90,7 @@ class Session:
 
     @property
     def waiting_text(self) -> str:
-        """Return what a click on the button waits for, before or after its submission; or ""."""
+        """The text that replaces the render button just before and after a submission, or ""."""
         if self.first_step:
             return self.first_step
         return f"{self.submitting_name} is submitted" if self.unlisted_job else ""
@@ -86,14 +103,14 @@ class Session:
 
     @property
     def job_of_file(self) -> str:
-        """Return the job that was submitted last, unless another file is open by now."""
+        """The id of the job that was submitted last; "" if another file is open by now."""
         is_open = self._file_of_job == bpy.data.filepath
         return bpy.context.window_manager.flamenco_p2p_job if is_open else ""
 
     def run_in_background(
         self, name: str, work: Callable[[], Any], then: Callable[[Any], None] | None = None
     ) -> Background:
-        """Run a function in a thread, then `then` with its result on the main thread."""
+        """Run `work` in a thread, and afterwards call `then` with its result on the main thread."""
         call = Background(name, lambda _: work(), None)
         self.calls.append((call, then))
         return call
@@ -111,7 +128,10 @@ class Session:
         self.stale = True
 
     def note_submitted(self, work: Background[Submission, str]) -> None:
-        """Its deadline was for this job, and must not go on to later ones."""
+        """Record the job of a successful submission, and clear the scene's deadline.
+
+        The deadline was meant for this job, and must not apply to later jobs.
+        """
         bpy.context.window_manager.flamenco_p2p_job = job = work.result
         self._file_of_job = self.submitted_file
         self.changes, self.saves_of_job = work.progress.changes, self.submitted_saves
@@ -141,7 +161,11 @@ def copied_addons() -> set[str]:
 
 
 def has_unsaved_changes() -> bool:
-    """Blender as a Python module always reports some."""
+    """Return whether the open file has unsaved changes.
+
+    Blender as a Python module, which has no `binary_path`, always claims to have some. That claim
+    is ignored.
+    """
     return bool(bpy.data.is_dirty and bpy.app.binary_path)
 
 
@@ -153,7 +177,10 @@ def _config_folder() -> Path:
 
 @contextmanager
 def running():
-    """Provide the session. After its end, the node completes running submissions by itself."""
+    """Create the add-on's session for the time in which the add-on is enabled.
+
+    After that, the node completes running submissions by itself.
+    """
     global _session
     _session = Session()
     atexit.register(_close_at_exit)
@@ -164,6 +191,6 @@ def running():
 
 
 def _close_at_exit() -> None:
-    """End the thread before Blender removes Python, which may crash while a thread uses it."""
+    """Stop the polling thread, since Blender may crash if it ends Python while a thread runs."""
     _session.watch.close()
     _session.watch.wait_closed(EXIT_WAIT_S)

@@ -18,9 +18,11 @@ from .job_settings import OUTPUT_PATH, VIDEO_FOLDER
 from .session import session
 from .widgets import show_message
 
-SHOWN_FRAME = "flamenco_p2p_shown"  # marks the images that a button has loaded
-FIRST_TILE = 1001  # Blender shows the tiles of an image side by side
-DRAWN_S = 0.2  # until a new window has its size
+# This custom property marks the images that the add-on's buttons have loaded.
+SHOWN_FRAME = "flamenco_p2p_shown"
+# Test frames are loaded as UDIM tiles from this number on, as Blender shows tiles side by side.
+FIRST_TILE = 1001
+DRAWN_S = 0.2  # A new window needs this long to get its size.
 
 
 class FLAMENCO_P2P_OT_show_test_frame(bpy.types.Operator):
@@ -31,7 +33,8 @@ class FLAMENCO_P2P_OT_show_test_frame(bpy.types.Operator):
     bl_options = {"INTERNAL"}
 
     job: StringProperty(options={"HIDDEN", "SKIP_SAVE"})
-    task_id: StringProperty(options={"HIDDEN"})  # without a job: only this frame
+    # If no job is given, only one frame of this task is shown.
+    task_id: StringProperty(options={"HIDDEN"})
     frame: IntProperty(options={"HIDDEN"})
     samples: IntProperty(options={"HIDDEN"})
 
@@ -73,14 +76,16 @@ class FLAMENCO_P2P_OT_show_frame(bpy.types.Operator):
 
         def find(job, folder):
             listed = current.watch.view.job(job)
-            if listed and listed.members:  # each job of a set may have its own folder
+            if listed and listed.members:  # Each job of a set may have its own folder.
                 listed = with_folder(current.client, pictured(listed.members))
                 job, folder = listed.id, listed.folder
             known = listed.settings if listed else {}
             pattern = str(known.get(OUTPUT_PATH, ""))
             if folder and not known.get(VIDEO_FOLDER):
                 results = []
-                if known and not listed.metadata.get(RESULTS_FOLDER):  # a node delivers them
+                # The list of results names local files only if a node delivers them, not the
+                # add-on.
+                if known and not listed.metadata.get(RESULTS_FOLDER):
                     with suppress(FarmError):
                         results = [*current.client.outputs(job)]
                 # Without results, a test frame cannot be told from the last version's frames.
@@ -98,7 +103,10 @@ class FLAMENCO_P2P_OT_show_frame(bpy.types.Operator):
 
 
 def _show_image(path, tiles=()):
-    """`tiles`: what they show, if `path` is the first of several."""
+    """Open an image file in an Image Editor.
+
+    If `path` is the first of several tiles, `tiles` has a label for each tile.
+    """
     if not path:
         show_message("No frame is finished yet")
         return
@@ -116,7 +124,8 @@ def _show_image(path, tiles=()):
         tile.label = name
     if len(bpy.data.images) > count:
         image[SHOWN_FRAME] = True
-    # Else each frame that was looked at would stay in the artist's file, and be missed later.
+    # Remove the frame that was shown before. Otherwise each viewed frame would stay in the artist's
+    # .blend, and later count as a missing file.
     if before not in (None, image) and before.get(SHOWN_FRAME):
         users = bpy.data.user_map(subset=[before])[before]
         is_kept = before.use_fake_user or before.is_dirty or before.packed_file

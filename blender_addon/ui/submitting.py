@@ -34,8 +34,9 @@ from .widgets import DIALOG_WIDTH, click, close_popups, draw_text, show_message
 
 BUSY = "Another job is being submitted"
 PROGRESS_EVERY_S = 0.25
-DRAWN_S = 0.05  # until Blender shows that the click has arrived
-QUITTING_S = 600.0  # for the rest of a set
+DRAWN_S = 0.05  # Blender needs this long to draw the response to a click, before saving blocks it.
+# When Blender quits, it waits at most this long for the rest of a set to be submitted.
+QUITTING_S = 600.0
 ARGUMENTS = (
     *("job_name", "job_type", "settings", "comment", "worker_tag", "priority", "paused", "test"),
     *("missing_ok", "combinations", "only_frames", "changed_frames"),
@@ -43,23 +44,28 @@ ARGUMENTS = (
 
 
 def save():
-    """Save the file, since Blender does not notice changes by scripts. Raises `FarmError`."""
+    """Save the open file before a submission. Raises `FarmError`.
+
+    The file is saved even if it seems unchanged, since Blender does not notice changes by scripts.
+    """
     path = bpy.data.filepath
     if not path:
         raise FarmError("This file was never saved.", "Save it first.")
     if Path(path).exists() and not os.access(path, os.W_OK):
         if not has_unsaved_changes():
-            return  # submit the file on disk
+            return  # Nothing is unsaved, so the file on disk can be submitted as it is.
         raise FarmError(
             "This file is read-only and has unsaved changes.", "Save it under another name."
         )
     before_ns, conditions = _saved_ns(path), bpy.context.scene.flamenco_p2p_conditions
     if deadline := conditions.done_by:
-        conditions.done_by = ""  # else it would come back with the file
+        # The deadline is not saved, or it would come back when the file is opened.
+        conditions.done_by = ""
     try:
         bpy.ops.wm.save_mainfile()
     except RuntimeError as error:
-        if _saved_ns(path) in (0, before_ns):  # a file that it cannot pack does not stop Blender
+        # Blender also raises if it cannot pack some file, although it has saved the .blend.
+        if _saved_ns(path) in (0, before_ns):
             raise FarmError(f"The file could not be saved: {error}") from error
     finally:
         if deadline:
@@ -73,13 +79,17 @@ def _saved_ns(path):
 
 
 def refuse_second_submission():
-    """Not in `poll`: a button that gets disabled under the pointer stays so until that moves."""
+    """Raise `FarmError` if a submission is running already.
+
+    This is not done in `poll`, since a button that is disabled under the pointer stays disabled
+    until the pointer moves.
+    """
     if session().submitting is not None:
         raise FarmError(BUSY)
 
 
 def wait_for_submission(operator):
-    """Wait for the end, as scripts expect; return the result of the operator."""
+    """Wait until the submission has ended, as scripts expect, and return the operator's result."""
     current = session()
     work, last_text = current.submitting, ""
     try:
@@ -88,7 +98,7 @@ def wait_for_submission(operator):
                 print(f"Render farm: {text}")  # noqa: T201 -- for scripts
                 last_text = text
     finally:
-        work.stop()  # after Ctrl+C
+        work.stop()  # This stops the submission if Ctrl+C has interrupted the wait.
         current.submitting = None
     if work.error is not None:
         operator.report({"ERROR"}, str(work.error))
@@ -172,26 +182,32 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         current.submitted_with = {name: getattr(self, name) for name in given}
         if not bpy.data.filepath:
             return bpy.ops.flamenco_p2p.save_and_submit("INVOKE_DEFAULT")
-        # Not `checks.findings`, which are only kept up to date while a panel is visible.
+        # The camera is checked here, as `checks.findings` is current only while a panel is visible.
         blocking = next((one for one in check_camera(context.scene) if one.blocks), None)
         if not self.is_second_try:
             close_popups()
         submit_again = partial(_submit_again, replace=self.replace)
         try:
-            if blocking is not None and not self.combinations:  # they may choose a camera
+            # Combinations may choose their own cameras.
+            if blocking is not None and not self.combinations:
                 raise FarmError(blocking.sentence)
             if self.is_second_try:
                 self._start(context, *self._requests(context.scene))
-            elif current.watch.view.node is None:  # it is not watched while no panel shows it
+            # The farm is not polled while no panel shows it, so there may be no connection yet.
+            elif current.watch.view.node is None:
                 current.first_step = "Connecting to the farm"
                 current.run_in_background(
                     "connects to the farm", current.watch.refresh, submit_again
                 )
             else:
-                current.first_step = "Saving the file"  # Blender draws nothing meanwhile
+                # Blender draws nothing while it saves. So this text is drawn first, and a timer
+                # then saves.
+                current.first_step = "Saving the file"
                 bpy.app.timers.register(submit_again, first_interval=DRAWN_S, persistent=True)
         except FarmError as error:
-            show_message(str(error), "ERROR")  # a report would be an exception for the timer
+            # `self.report` would raise an exception in the timer that may have called this
+            # operator.
+            show_message(str(error), "ERROR")
             return {"CANCELLED"}
         finally:
             redraw_now()
@@ -214,13 +230,14 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         return wait_for_submission(self)
 
     def _start(self, context, request, members=(), warning=""):
-        """Save, and start the submission. Raises `FarmError`."""
+        """Save the file, and start the submission in a thread. Raises `FarmError`."""
         current = session()
         client = current.client
         refuse_second_submission()
         save()
         waiting_tests = replaced_tests(current.watch.view.jobs, request)
-        unsaved = unsaved_images_warning()  # the menu's entries submit without showing the panel
+        # The submission warns of this too, since the Render menu submits without showing the panel.
+        unsaved = unsaved_images_warning()
 
         def submit_members(reporter):
             placeholders = max(map(placeholders_text, members))
@@ -232,7 +249,7 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
             placeholders = placeholders_text(request)
             job = submit_scene(client, request_for_missing(client, request), reporter)
             current.warning = f"{unsaved} {placeholders}".strip()
-            for before in waiting_tests:  # replaced by the new job
+            for before in waiting_tests:  # The new job replaces the tests that wait for approval.
                 with suppress(FarmError):
                     client.set_status(before.id, "cancel-requested", "submitted again")
             return job
@@ -242,11 +259,12 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         )
         current.submitted_choices = job_settings.choices(context.scene)
         current.start_submission(request.name, submit_members if members else submit)
-        if members:  # the node would complete only the job that it has been given
+        # If Blender quit now, the node would complete only the job that it has already been given.
+        if members:
             atexit.register(current.submitting.wait, QUITTING_S)
 
     def _requests(self, scene):
-        """Return the scene's request; for a set also those of its jobs, and a warning."""
+        """Return the scene's job request; for a set, also its jobs' requests and a warning."""
         request = self._request(scene)
         if not self.combinations:
             return (request,)
@@ -316,7 +334,7 @@ class FLAMENCO_P2P_OT_save_and_submit(bpy.types.Operator):
 
 
 class Question:
-    """A dialog about a refused submission; Cancel gives that up."""
+    """A mixin for dialogs about a refused submission. Cancel drops the submission's error."""
 
     def draw(self, _context):
         draw_text(self.layout, DIALOG_WIDTH, str(session().submission_error))  # type: ignore[attr-defined]
@@ -326,7 +344,7 @@ class Question:
 
 
 class FLAMENCO_P2P_OT_replace_frames(Question, bpy.types.Operator):
-    """Submit the job again, and replacing the frames that are there; your own are kept as .old"""
+    """Submit the job again, and replace the frames that are there; your own are kept as .old"""
 
     bl_idname = "flamenco_p2p.replace_frames"
     bl_label = "Replace Existing Frames?"
@@ -334,7 +352,8 @@ class FLAMENCO_P2P_OT_replace_frames(Question, bpy.types.Operator):
 
     def invoke(self, context, _event):
         wording = {"confirm_text": "Replace"}
-        if not getattr(session().submission_error, "paths", True):  # there are only retouches
+        # An error without paths is only about retouched frames.
+        if not getattr(session().submission_error, "paths", True):
             wording = {"title": "Some Frames Are Retouched", "confirm_text": "Render"}
         if bpy.app.version < (4, 1):
             wording = {}
@@ -356,7 +375,7 @@ class FLAMENCO_P2P_OT_use_moved_files(Question, bpy.types.Operator):
     asks: BoolProperty(options={"HIDDEN", "SKIP_SAVE"})
 
     def invoke(self, context, _event):
-        """Ask, unless the button beside the problem was clicked."""
+        """Ask in a dialog first, unless the artist has clicked the button beside the problem."""
         if not self.asks:
             return self.execute(context)
         return context.window_manager.invoke_props_dialog(self, width=DIALOG_WIDTH)

@@ -1,4 +1,4 @@
-"""The add-on's only timer: it passes the results of threads to Blender.
+"""The add-on's periodic timer, which passes the results of threads to Blender.
 
 It runs on the main thread, the only one that may use Blender's data, and takes a few milliseconds
 at most.
@@ -20,13 +20,18 @@ from .saved_file import saved_file
 from .session import preferences, session
 from .widgets import click, show_message
 
-VIEWED_FOR_S = 1.0  # a panel that opens from a button is in no area
+# Blender does not tell whether a popover is open, so it counts as visible for this long after it
+# was drawn.
+VIEWED_FOR_S = 1.0
 BUSY_S, VISIBLE_S, HIDDEN_S, AFTER_ERROR_S = 0.1, 0.25, 1.0, 10.0
-LISTING_S = 10.0  # until a new job is listed, unless it was deleted at once
-EVALUATE_EVERY_S = 0.5  # settings may follow the scene
-SLOWNESS_FACTOR = 50  # the pause after evaluating slow expressions, as a multiple of their time
+# The render button waits at most this long for a new job to be listed. A job that was deleted at
+# once never is.
+LISTING_S = 10.0
+EVALUATE_EVERY_S = 0.5  # The settings are evaluated this often, since they may follow the scene.
+# After slow expressions, the next evaluation waits this many times as long as they took.
+SLOWNESS_FACTOR = 50
 
-_drawn_version = -1  # the version of the drawn view
+_drawn_version = -1  # The panels were last drawn for this `Watch.version`.
 _is_drawn = False
 _drawn_s = float("-inf")
 _evaluated_s = float("-inf")
@@ -43,7 +48,10 @@ def panel_drawn():
 
 
 def panel_opens():
-    """Evaluate the settings again, without the pause after slow ones: the artist waits for it."""
+    """Restart the scene's checks and the evaluation of its settings, before a popover opens.
+
+    The usual pause after slow expressions is skipped, since the artist is waiting.
+    """
     global _evaluation_s
     _evaluation_s = 0.0
     job_settings.mark_stale()  # nothing is evaluated while no panel is visible
@@ -52,7 +60,10 @@ def panel_opens():
 
 
 def _is_panel_visible():
-    """Return whether the panel is still visible: Blender does not draw unchanged panels again."""
+    """Return whether the add-on's panel is visible.
+
+    The time of its last drawing is not enough to tell, as Blender does not redraw unchanged panels.
+    """
     global _is_drawn
     _is_drawn = _is_drawn and any(
         area.type == "PROPERTIES" and area.spaces.active.context == "OUTPUT"
@@ -63,12 +74,13 @@ def _is_panel_visible():
 
 
 def _tick():
-    """Called by Blender; return the time until the next call."""
+    """Do the timer's work for Blender, and return the seconds until the next call."""
     try:
         return _update()
-    except Exception as error:  # otherwise Blender would remove the timer
+    except Exception as error:  # Blender would remove a timer that raises an exception.
         traceback.print_exc()
-        if type(error) not in _shown_errors:  # it may return with every call
+        # Each kind of error is shown once, as it may recur on every tick.
+        if type(error) not in _shown_errors:
             _shown_errors.add(type(error))
             with suppress(Exception):
                 show_message(str(unexpected(error)), "WARNING")
@@ -91,7 +103,7 @@ def _update():
 
 
 def forget_outdated_messages(current):
-    """Forget what the last submission said, once its cause may have changed."""
+    """Clear the last submission's error and warning once the job's options have changed."""
     windows = bpy.context.window_manager.windows
     has_message = current.submission_error is not None or current.warning
     scenes = [window.scene for window in windows] if has_message else []
@@ -113,7 +125,8 @@ def _finish_calls(current):
 
 def _finish_start(current):
     work = current.starting
-    current.stale |= work is not None  # its progress changes
+    # The progress text changes while the node is being started or removed.
+    current.stale |= work is not None
     if work is not None and work.done:
         current.starting, current.start_error, current.starts_at_login = None, work.error, None
         show_message(str(work.error or work.result), "ERROR" if work.error else "INFO")
@@ -125,11 +138,11 @@ def _finish_submission(current):
     work = current.submitting
     if work is None:
         return _await_listing(current)
-    current.stale = True  # the progress changes all the time
+    current.stale = True  # The submission's progress changes all the time.
     if not work.done:
         return True
     current.submitting = None
-    current.watch.keep_fresh()  # no panel may have shown the farm yet
+    current.watch.keep_fresh()  # This starts the polling thread if no panel has done so yet.
     current.watch.refresh_soon()
     if work.error is None:
         current.note_submitted(work)
@@ -152,12 +165,16 @@ def _show_refusal(error):
         click(bpy.ops.flamenco_p2p.replace_frames)
     elif isinstance(error, FilesMoved):
         click(bpy.ops.flamenco_p2p.use_moved_files, asks=True)
-    elif not (isinstance(error, NeedsConsent) and _is_panel_visible()):  # else it is there
+    # A visible panel already shows a problem that needs consent, with its button.
+    elif not (isinstance(error, NeedsConsent) and _is_panel_visible()):
         show_message(str(error), "ERROR")
 
 
 def _await_listing(current):
-    """Keep the button away until the panel shows the new job, or it would be clicked again."""
+    """Hide the render button until the panel lists the new job; return whether it is still hidden.
+
+    Otherwise the artist would think that nothing has happened, and click again.
+    """
     is_listed = current.watch.view.job(current.unlisted_job) is not None
     if current.unlisted_job and (is_listed or time.monotonic() - current.submitted_s > LISTING_S):
         current.unlisted_job, current.stale = "", True
@@ -166,7 +183,8 @@ def _await_listing(current):
 
 def _announce_ended_jobs(current):
     asked = current.watch.view.job(current.job_in_popup)
-    if current.job_in_popup and not (asked and asked.needs_answer):  # it was answered elsewhere
+    # The popup's question has been answered elsewhere, such as on the farm's page.
+    if current.job_in_popup and not (asked and asked.needs_answer):
         current.job_in_popup = ""
         widgets.close_popups()
     while current.watch.ended_jobs:
@@ -184,7 +202,7 @@ def _announce_ended_jobs(current):
 
 
 def _check_scene(current):
-    """Evaluate the settings and continue checking the scene, for a moment."""
+    """Check the scene for one time slice, and evaluate its settings if that is due."""
     global _evaluated_s, _evaluation_s
     windows = bpy.context.window_manager.windows
     if not windows:

@@ -1,6 +1,7 @@
-"""The file's variants: their list in the panel, and the right click that adds a property to one.
+"""Shows the file's variants in the panel, and adds a property to a variant on a right click.
 
-Their only copy is the text of `submit/variants`, which the terminal reads and people may edit.
+The variants are stored only in a text data-block (see `submit/variants`), which the command line
+reads and people may edit.
 """
 
 import json
@@ -42,14 +43,15 @@ ACTIONS = (
 )
 HINT = "Right-click any property to add it to a variant"
 
-# For `find`, by each state of the text, as an undo returns to earlier ones. A pointer in the file
-# would count as a user, and so keep deleted objects alive.
+# This remembers which data-block each name in the variants has led to, so that `find` can follow
+# renamings. There is an entry for each state of the variants' text, since an undo returns to
+# earlier states. A pointer in the file would count as a user, and so keep deleted objects alive.
 _seen = {}
 
 
 @indexed()
 def read(scene):
-    """Return the variants, with the present names of what was renamed. Raises `FarmError`."""
+    """Return the file's variants, with the present names of renamed data. Raises `FarmError`."""
 
     def renamed(path):
         with suppress(FarmError):
@@ -157,7 +159,7 @@ class FLAMENCO_P2P_MT_add_to_variant(bpy.types.Menu):
     """Let a variant render with the value that this property has now"""
 
     bl_label = "Add to Farm Variant"
-    path = ""  # a submenu does not know what was clicked
+    path = ""  # The clicked path is stored on the class, as a submenu is not told what was clicked.
 
     def draw(self, context):
         self.layout.operator_context = "INVOKE_DEFAULT"
@@ -179,7 +181,8 @@ def draw(layout, width, scene):
     for name, values in found.items():
         box = layout.box().column(align=True)
         row = box.row(align=True)
-        if name != variants.DRAFT:  # its tick is above
+        # The draft variant has its own checkbox further up in the panel.
+        if name != variants.DRAFT:
             _draw_icon(row, "CHECKBOX_DEHLT" if name in off else "CHECKBOX_HLT", "TICK", name)
         row.label(text=name, translate=False)
         _draw_icon(row, "GREASEPENCIL", "RENAME", name)

@@ -12,7 +12,7 @@ from .widgets import draw_button, draw_line, show_message
 
 
 def is_in_folder(job):
-    """Return whether the folder has this version, although the panel is about another job."""
+    """Return whether the output folder has the frames of this earlier version of the shot."""
     main = session().watch.view.main
     return job.as_version.is_reverted_to or bool(main and main.in_folder.job_id == job.id)
 
@@ -24,7 +24,7 @@ def draw_changes(layout, job):
 
 
 def draw_revert(layout, job):
-    """Draw the way back to a job whose folder has other frames, or why there is none."""
+    """Draw the button that brings a job's replaced frames back, or say why there is none."""
     if job.as_version.can_revert:
         draw_button(layout, "flamenco_p2p.revert", "Back to This Version", "LOOP_BACK", job=job.id)
     elif job.as_version.is_replaced:

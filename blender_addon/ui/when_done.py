@@ -66,7 +66,8 @@ class FLAMENCO_P2P_OT_when_done(bpy.types.Operator):
 
     def execute(self, _context):
         current, plans = session(), _plans(self.all_machines)
-        if not plans or (plans[1:] and not self.all_machines):  # another one has its name
+        # Several plans for this machine mean that another machine has the same name.
+        if not plans or (plans[1:] and not self.all_machines):
             self.report({"ERROR"}, "This machine is not found in the farm. Use the farm's page.")
             return {"CANCELLED"}
         change = {"setting" if self.always else "once": self.action}

@@ -11,13 +11,16 @@ from bpy.props import EnumProperty, StringProperty
 
 from ..core.answers import Picture
 
-MARGINS, ICON = 50, 24  # pixels on both sides of a panel's content, and of an icon
-LETTER = 5.8 if bpy.app.version >= (4, 0) else 6.5  # pixels; the font was wider
-POPOVER_UNITS, UNIT = 17, 20  # width of a panel that opens from a button
-DIALOG_WIDTH = 400  # pixels
+# These are the pixel widths of a panel's two margins together, and of an icon.
+MARGINS, ICON = 50, 24
+# This is a letter's mean width in pixels. Blender's font was wider before 4.0.
+LETTER = 5.8 if bpy.app.version >= (4, 0) else 6.5
+# A popover is 17 of Blender's layout units wide, and a unit has 20 pixels.
+POPOVER_UNITS, UNIT = 17, 20
+DIALOG_WIDTH = 400  # The width is in pixels.
 PICTURE = "picture"
 NO_PICTURE = Picture(160, 90, b"\x18\x18\x18\x30" * 160 * 90)
-SIDE = 32  # pixels of an icon
+SIDE = 32  # An icon is this many pixels wide and high.
 
 _previews: Any = None
 _picture = None
@@ -39,7 +42,10 @@ def draw_button(layout, operator, text, icon="NONE", *, emboss=True, **arguments
 
 
 def draw_line(layout, text, icon="NONE", details=""):
-    """Draw one line of state. Only buttons have tooltips, so with more `details` it is one."""
+    """Draw one status line, with `details` as its tooltip.
+
+    Only buttons have tooltips in Blender, so a line with details is drawn as a flat button.
+    """
     if details.removesuffix(".") in ("", text):
         layout.label(text=text, icon=icon)
         return
@@ -74,12 +80,12 @@ def wrap(text, width):
 
 
 def letters_in(width):
-    """Return how many letters fit into such a line."""
+    """Return how many letters fit beside an icon in a panel that is `width` pixels wide."""
     return max(1, int((width - MARGINS - ICON) / LETTER))
 
 
 def set_picture(picture):
-    """Prepare a picture for drawing; return whether it is a new one."""
+    """Load a job's picture into the panel's preview icon, and return whether it has changed."""
     global _picture
     if (picture := picture or NO_PICTURE) is _picture:
         return False
@@ -97,7 +103,7 @@ def picture_icon():
 
 
 def swatch_icon(colour):
-    """`colour`: three bytes, as on the screen."""
+    """Return the id of an icon filled with `colour`, given as bytes for red, green and blue."""
     if (name := str(colour)) not in _previews:
         made = _previews.new(name)
         made.icon_size = SIDE, SIDE
@@ -115,7 +121,7 @@ def icons():
 
 
 class FLAMENCO_P2P_OT_details(bpy.types.Operator):
-    """Its tooltip has the details of a line, and so has its popup."""
+    """Show the details of a status line"""
 
     bl_idname = "flamenco_p2p.details"
     bl_label = ""
@@ -149,7 +155,11 @@ class FLAMENCO_P2P_OT_tell(bpy.types.Operator):
     level: EnumProperty(items=LEVELS)
 
     def invoke(self, context, _event):
-        """Wait for the next event: Blender shows only reports of operators that it runs itself."""
+        """Put the message off until the next event, so that it is reported from `modal`.
+
+        Blender shows only the reports of operators that it runs itself, and not of those that
+        Python calls.
+        """
         self._timer = context.window_manager.event_timer_add(0.01, window=context.window)
         context.window_manager.modal_handler_add(self)
         return {"RUNNING_MODAL"}
@@ -161,7 +171,7 @@ class FLAMENCO_P2P_OT_tell(bpy.types.Operator):
 
 
 def show_message(text, level="INFO"):
-    """Show a message; only on the main thread."""
+    """Show a message in the status bar, or print it without a window. Only for the main thread."""
     if bpy.app.background or not bpy.context.window_manager.windows:
         print(f"Render farm: {text}")  # noqa: T201 -- there is no status bar
         return
@@ -169,7 +179,10 @@ def show_message(text, level="INFO"):
 
 
 def close_popups():
-    """Blender does not redraw popups. It closes them when a window gets a screen, even its own."""
+    """Close all popups and popovers, since Blender would not redraw them after a change.
+
+    Blender closes them whenever a window is assigned a screen, even the screen that it has already.
+    """
     for window in () if bpy.app.background else bpy.context.window_manager.windows:
         window.screen = window.screen
 
@@ -177,11 +190,12 @@ def close_popups():
 def click(operator, **arguments):
     """Run an operator as if it was clicked in the present window, or in the first one."""
     window = bpy.context.window_manager.windows[0]
-    # Timers have a window, too. With an override, Blender may crash while another thread runs.
+    # The context is overridden only if it has no window, and timers usually have one. With an
+    # override, Blender may crash while another thread runs.
     if bpy.context.window is not None:
         operator("INVOKE_DEFAULT", **arguments)
     elif hasattr(bpy.context, "temp_override"):
         with bpy.context.temp_override(window=window):
             operator("INVOKE_DEFAULT", **arguments)
-    else:  # Blender 3.1
+    else:  # Blender 3.1 lacks `temp_override`, and takes the context as an argument.
         operator({"window": window, "screen": window.screen}, "INVOKE_DEFAULT", **arguments)
