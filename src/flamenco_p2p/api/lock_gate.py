@@ -65,7 +65,7 @@ class Gate:
         self._lock = farm.lock
         self._running: dict[int, web.Request] = {}
         self._used_links: set[str] = set()
-        self._has_news = asyncio.Event()
+        self._link_was_used = asyncio.Event()
         self._hosts: WeakKeyDictionary[asyncio.BaseTransport, str] = WeakKeyDictionary()
         farm.lock.listen(self._cut_requests)
         farm.cluster.networks.listen(self._cut_strangers)
@@ -105,7 +105,7 @@ class Gate:
         return web.Response(status=401, text=_BAD_LINK.format(problem), content_type="text/html")
 
     async def _identify(self, request: web.Request) -> Caller:
-        await self._meet(request.transport)
+        await self._check_networks(request.transport)
         connector, headers = self._lock.connector, request.headers
         key = connector.own.signer_of(headers.get(PROOF_HEADER, "")) if request.secure else b""
         has_token = has_valid_token(request)
@@ -130,7 +130,7 @@ class Gate:
         link_key = bearer if scheme == "Bearer" else request.cookies.get(_cookie_name(request), "")
         return structs.replace(self._link_caller(link_key), key=key)
 
-    async def _meet(self, transport: asyncio.BaseTransport | None) -> None:
+    async def _check_networks(self, transport: asyncio.BaseTransport | None) -> None:
         """Check this machine's networks for each new connection, as it may just have moved."""
         if transport is not None and transport not in self._hosts:
             self._hosts[transport] = host = host_with_zone(transport)
@@ -146,7 +146,7 @@ class Gate:
             return Caller(checked=True)
         if clock.now_ms() - access.used_ms.get(link, 0) > USE_RESOLUTION_MS:
             self._used_links.add(link)
-            self._has_news.set()
+            self._link_was_used.set()
         return Caller(role=Role[access.links[link].role.upper()], link=link, checked=True)
 
     def _refusal(self, request: web.Request, caller: Caller) -> NotAllowed | None:
@@ -215,8 +215,8 @@ class Gate:
 
     async def _report_used_links(self) -> None:
         while True:
-            await self._has_news.wait()
-            self._has_news.clear()
+            await self._link_was_used.wait()
+            self._link_was_used.clear()
             with suppress(FarmError):  # After a failure, a link's next use is reported again.
                 async with Connection(self._farm.url()) as node:
                     for link in tuple(self._used_links):

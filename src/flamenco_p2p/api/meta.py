@@ -29,7 +29,7 @@ PAGE_SIZE: Final = 100
 
 _COLUMNS: Final = ("time", "who", "name", "machine", "what", "deed", "about")
 # A spreadsheet would run a cell that begins with one of these characters as a formula.
-_FORMULAS: Final = ("=", "+", "-", "@", "\t", "\r")
+_FORMULA_STARTS: Final = ("=", "+", "-", "@", "\t", "\r")
 
 
 async def get_version(request: web.Request, farm: Farm) -> wire.FlamencoVersion:
@@ -91,6 +91,6 @@ async def export_journal(request: web.Request) -> web.Response:
     table.writerow(_COLUMNS)
     for entry in await _entries(request, MAX_ENTRIES):
         cells = [str(getattr(entry, column)) for column in _COLUMNS]
-        table.writerow(["'" + cell if cell.startswith(_FORMULAS) else cell for cell in cells])
+        table.writerow(["'" + cell if cell.startswith(_FORMULA_STARTS) else cell for cell in cells])
     headers = {hdrs.CONTENT_DISPOSITION: 'attachment; filename="journal.csv"'}
     return web.Response(text=text.getvalue(), content_type="text/csv", headers=headers)

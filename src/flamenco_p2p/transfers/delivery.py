@@ -179,15 +179,15 @@ class Delivery(TransferPart):
 
     def on_event(self, event: ResultsUndelivered | AttemptsMerged | JobChanged) -> None:
         if isinstance(event, AttemptsMerged):
-            self._decide_again([*self._rounds])
+            self._cancel_rounds([*self._rounds])
         elif isinstance(event, JobChanged):
             if event.job.id in self._rounds and event.job.is_withdrawn:
-                self._decide_again([event.job.id])
+                self._cancel_rounds([event.job.id])
         elif event.checkout.submitting_node == self._node:
             self._due[event.task.job].add(event.task)
             self._wake_up.set()
 
-    def _decide_again(self, jobs: Iterable[JobId]) -> None:
+    def _cancel_rounds(self, jobs: Iterable[JobId]) -> None:
         """Cancel the running deliveries of these jobs, and schedule a new check.
 
         After a merge or a cancellation, a file on its way to a slow folder may no longer belong
@@ -560,7 +560,7 @@ class Delivery(TransferPart):
             if (own := self._jobs.get(job)) and own.overwrites and earlier is not None:
                 for path in output_folder.name_candidates(folder, file.path, self._platform):
                     records.take_over(folder, path, lambda job: self._is_superseded(job, own, file))
-            self._learn_picture(folder, file)
+            self._record_retouched_picture(folder, file)
             delivered = output_folder.deliver_file(
                 folder, file.path, file.blob, self._blobs.path(file.blob), records, self._platform,
                 disk=disk, earlier=earlier,
@@ -585,7 +585,7 @@ class Delivery(TransferPart):
             )  # fmt: skip
         return delivered
 
-    def _learn_picture(self, folder: Path, file: OutputFile) -> None:
+    def _record_retouched_picture(self, folder: Path, file: OutputFile) -> None:
         """Record which rendered picture a person's retouch has replaced, if that is not known yet.
 
         Older versions of this program have delivered pictures without such a record.

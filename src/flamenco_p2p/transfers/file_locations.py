@@ -68,7 +68,7 @@ class FileLocations:
         self._members = members
         self._known: dict[Blob, _Answers] = {}
         self._busy: Counter[NodeId] = Counter()
-        self._requests: Counter[NodeId] = Counter()  # This counts the open requests to each node.
+        self._open_requests: Counter[NodeId] = Counter()
         self._suspended_until_s: dict[NodeId, float] = {}
         self._busy_peers: set[NodeId] = set()  # These nodes are suspended only for being busy.
         self._query_lock = asyncio.Lock()
@@ -134,7 +134,7 @@ class FileLocations:
 
     def is_source_busy(self, blob: Blob, part: int) -> bool:
         return any(
-            member.id in self._busy_peers or self._requests[member.id] >= MAX_PER_PEER
+            member.id in self._busy_peers or self._open_requests[member.id] >= MAX_PER_PEER
             for member, available in self.available_from(blob)
             if has_part(available, part)
         )
@@ -146,7 +146,7 @@ class FileLocations:
             (member, available)
             for member, available in self.available_from(blob)
             if self._suspended_until_s.get(member.id, 0.0) <= now_s
-            and self._requests[member.id] < MAX_PER_PEER
+            and self._open_requests[member.id] < MAX_PER_PEER
         ]
 
     def choose_source(self, blob: Blob) -> Peer | None:
@@ -155,18 +155,18 @@ class FileLocations:
 
     def least_busy(self, members: Iterable[Peer]) -> Peer | None:
         def load(member: Peer) -> tuple[int, float]:
-            return max(self._busy[member.id], self._requests[member.id]), random()  # noqa: S311
+            return max(self._busy[member.id], self._open_requests[member.id]), random()  # noqa: S311
 
         return min(members, key=load, default=None)
 
     @contextmanager
     def count_request(self, member: Peer) -> Iterator[None]:
-        self._requests[member.id] += 1
+        self._open_requests[member.id] += 1
         self._busy[member.id] += 1
         try:
             yield
         finally:
-            self._requests[member.id] -= 1
+            self._open_requests[member.id] -= 1
             self._busy[member.id] = max(0, self._busy[member.id] - 1)
 
     def is_suspended(self, member: Peer) -> bool:

@@ -84,7 +84,7 @@ class Replicator(TransferPart):
     ) -> None:
         super().__init__(context)
         self._upcoming = upcoming
-        self._verified: set[FileLocation] = set()  # These files were checked recently.
+        self._recently_verified: set[FileLocation] = set()
         self._last_reset_s = clock.steady_s()
         self._reconnected_s = -math.inf
 
@@ -134,9 +134,9 @@ class Replicator(TransferPart):
         files again, and in a copy of the data folder of a machine that is gone.
         """
         is_reported = self._node in holders
-        if not (is_reported or self._up().isdisjoint(holders)) or held in self._verified:
+        if not (is_reported or self._up().isdisjoint(holders)) or held in self._recently_verified:
             return
-        self._verified.add(held)
+        self._recently_verified.add(held)
         if await is_here() != is_reported:
             what = "a job's files" if held.task == JOB_INPUTS else "a task's results"
             log.warning("%s are %s here", what, "missing" if is_reported else "only")
@@ -180,7 +180,7 @@ class Replicator(TransferPart):
         if clock.steady_s() - self._reconnected_s < MERGE_S:
             await self._withdraw_losing_results()
         if clock.steady_s() - self._last_reset_s > VERIFY_EVERY_S:
-            self._verified, self._last_reset_s = set(), clock.steady_s()
+            self._recently_verified, self._last_reset_s = set(), clock.steady_s()
         async for page in self._files.undelivered_pages():
             for results in page:
                 location = FileLocation(*results.task, results.epoch, ReplicaState.HELD)

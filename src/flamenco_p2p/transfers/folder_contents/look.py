@@ -47,13 +47,13 @@ class FolderLook:
         self._job, self._versions, self._folder = job, versions, folder
         self._observer, self._reads, self._title = observer, reads, title
         self._files: dict[JobId, _Files] = {}
-        self._read: list[Job] = []  # The results of these versions have been loaded so far.
+        self._loaded_versions: list[Job] = []
 
     async def contents(self) -> FolderContents:
-        if not (own := _subjects(await self._files_of(self._job.id))):
+        if not (own := _main_results(await self._files_of(self._job.id))):
             return FolderContents()
         seen = await self._see_versions(own)
-        versions = [self._described(one) for one in self._read]
+        versions = [self._described(one) for one in self._loaded_versions]
         files = {path.as_posix(): one for path, one in seen.items()}
         main = rules.main_version(versions, files)
         return rules.folder_contents(
@@ -76,10 +76,10 @@ class FolderLook:
         for job in self._versions:
             if job.id != self._job.id and not self._may_have_files(job, seen, beside):
                 continue
-            files = _subjects(await self._files_of(job.id))
+            files = _main_results(await self._files_of(job.id))
             # A version that saves other types of files replaces none of this job's files.
             if not files or kinds & {path.suffix for path in files}:
-                self._read.append(job)
+                self._loaded_versions.append(job)
                 seen = await self._in_folder(self._observer.see, self._results_by_place())
         return seen
 
@@ -91,12 +91,12 @@ class FolderLook:
         That is so while some file is unexplained. In a shared folder, the older job may also have
         saved frames after the newest completed version had begun.
         """
-        completed = [one for one in self._read if one.status is JobStatus.COMPLETED]
+        completed = [one for one in self._loaded_versions if one.status is JobStatus.COMPLETED]
         if not completed or (
             job.spec.checkout is None and job.updated_ms > completed[0].created_ms
         ):
             return True
-        known = {one.id for one in self._read}
+        known = {one.id for one in self._loaded_versions}
         present = (one for one in seen.values() if one.state is not rules.FileState.MISSING)
         return any(known.isdisjoint(one.holders) for one in present) or any(
             path not in seen for path in beside
@@ -104,8 +104,8 @@ class FolderLook:
 
     def _results_by_place(self) -> dict[Path, dict[JobId, PlacedFile]]:
         places: dict[Path, dict[JobId, PlacedFile]] = {}
-        for job in self._read:
-            for path, file in _subjects(self._files[job.id]).items():
+        for job in self._loaded_versions:
+            for path, file in _main_results(self._files[job.id]).items():
                 places.setdefault(path, {})[job.id] = file
         return places
 
@@ -118,7 +118,7 @@ class FolderLook:
             title=title,
             has_final_video=any(one.is_final_video for one in files.values()),
             is_numbered=title != job.spec.name,
-            paths={*map(Path.as_posix, _subjects(files))},
+            paths={*map(Path.as_posix, _main_results(files))},
             is_completed=is_completed,
             is_at_work=job.status not in ENDED_STATUSES,
             can_make_final_video=is_completed and has_preview and not job.is_deleted,
@@ -163,7 +163,7 @@ class FolderLook:
         return await drives.run(self._folder, work, *arguments)
 
 
-def _subjects(files: _Files) -> _Files:
+def _main_results(files: _Files) -> _Files:
     """Return a job's frames; if it has none, its other results, such as the scene's own video."""
     frames = {path: one for path, one in files.items() if one.frame is not None}
     return frames or {path: one for path, one in files.items() if not one.joins_frames}
