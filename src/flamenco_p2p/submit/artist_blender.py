@@ -1,7 +1,7 @@
-"""Finds what a scene needs of the artist's Blender, for submissions from a terminal.
+"""Find the add-ons and colour configuration that a scene needs, for submissions from a terminal.
 
-A second Blender opens the scene with the artist's preferences. That takes time, so it is left out
-where Blender has neither saved preferences nor added scripts.
+To find the add-ons, a second Blender opens the scene with the artist's preferences. That takes
+time, so it is skipped if Blender has neither saved preferences nor added scripts.
 """
 
 from __future__ import annotations
@@ -37,7 +37,10 @@ _IGNORED_PREFIXES: Final = (".", "__pycache__", "flamenco")
 async def find_profile(
     blender: Sequence[str], blendfile: Path, saved_by: tuple[int, int]
 ) -> BlenderProfile:
-    """Return what the scene needs. `blender`: its command; without an answer, it has no add-ons."""
+    """Return the colour configuration and add-ons that a scene needs from the artist's Blender.
+
+    `blender` is the command that starts Blender. If Blender fails, no add-ons are reported.
+    """
     colours = await asyncio.to_thread(chosen_colours, os.environ, saved_by)
     if colours and "://" not in colours:
         colours = str(await asyncio.to_thread(Path(colours).absolute))
@@ -53,7 +56,7 @@ def _may_have_addons(program: Path) -> bool:
     own = os.environ.get("BLENDER_USER_CONFIG")
     configs = [Path(own)] if own else [one / "config" for one in _versioned_folders()]
     if any(os.path.lexists(config / "userpref.blend") for config in configs):
-        return True  # preferences can enable add-ons in any folder
+        return True  # Preferences can enable add-ons in any folder.
     return any(
         not one.name.startswith(_IGNORED_PREFIXES)
         for folder in _addon_folders()

@@ -1,8 +1,9 @@
-"""Decide which frames a new version of a shot renders, and which it keeps from an earlier one.
+"""Decide which frames a new version of a shot renders, and which it keeps from an earlier version.
 
-Comparing files needs no Blender, so it names the changes and gives the estimate. At the
-submission, `keys` decide wherever both versions have them, and miniatures look where the two
-disagree. `kept_frames` then leaves out the old frames that are missing or retouched.
+Comparing the files needs no Blender, so that step names the changes and gives a first estimate.
+During the submission, the frames' keys (digests of the evaluated scene) decide wherever both
+versions have them. Where files and keys disagree, small test renders called miniatures are
+compared. `kept_frames` then checks the old frames on disk, which may be missing or retouched.
 """
 
 from __future__ import annotations
@@ -73,19 +74,24 @@ _NO_PASSES: Final = (
 
 
 class NewVersion(NamedTuple):
+    """The plan for a new version: which frames it keeps, finishes from raw passes, or renders."""
+
     changes: ChangedFrames
-    keep: dict[str, Any] | None = None  # see `farm.kept.Keep`
-    stale_frames: str = ""  # see `JobSource`
+    keep: dict[str, Any] | None = None  # This has the fields of `farm.kept.Keep`.
+    stale_frames: str = ""  # These frames are kept on request, although they may have changed.
     keys: StoredKeys | None = None
-    obstacle: str = ""  # a sentence on why the scene has no keys
-    for_video: Mapping[int, PixelFormat] = {}  # kept frames whose files must prove to be this good
-    raw_passes: Mapping[int, tuple[str, FinishedFrame]] = {}  # see `KeySearch`
-    lacking_raw_passes: Set[int] = frozenset()  # likewise
+    obstacle: str = ""  # This sentence tells the artist why no frames can be reused.
+    # These frames are only kept if their old files have the channels and depth for the video.
+    for_video: Mapping[int, PixelFormat] = {}
+    # Each frame that can be made from raw passes maps to the earlier job's id and frame.
+    raw_passes: Mapping[int, tuple[str, FinishedFrame]] = {}
+    # These frames would need no render if their raw passes had been saved.
+    lacking_raw_passes: Set[int] = frozenset()
     doubts: Doubts = Doubts()
 
 
 class Submitted(NamedTuple):
-    """A submission whose files are stored. `job`: as the farm will get it."""
+    """A submission whose files are stored already. `job` is the body that the farm will get."""
 
     wanted: SubmissionWanted
     job: dict[str, Any]
@@ -94,7 +100,7 @@ class Submitted(NamedTuple):
 
 
 class _Earlier(NamedTuple):
-    """The version that a new one is compared with."""
+    """The earlier job with which a new version is compared."""
 
     job_id: str = ""
     title: str = ""
@@ -105,23 +111,23 @@ class _Earlier(NamedTuple):
 
 
 class _Frames(NamedTuple):
-    covered: set[int]  # for these, a version takes the place of older ones
-    finished: set[int]  # those of them that it has by now
+    covered: set[int]  # For these frames, the version supersedes all older versions.
+    finished: set[int]  # These are the covered frames that the version has made by now.
 
 
 class _Proof(NamedTuple):
-    same: set[int]  # the frames that it shows to be the same
-    causes: list[str]  # what has changed
-    obstacle: str = ""  # a sentence on why it shows none
-    is_current: bool = False  # if it shows all: nothing else differs either
+    same: set[int]  # These frames are proved to be unchanged.
+    causes: list[str]  # Each phrase names something that has changed.
+    obstacle: str = ""  # This sentence says why no frame can be proved unchanged.
+    is_current: bool = False  # Nothing besides the pictures differs, such as range or sound.
 
 
 async def ask(
     context: SubmissionContext, wanted: SubmissionWanted, scan: ScanResult | None = None
 ) -> NewVersion:
-    """Return `new_version` for a request that comes from outside. Raises `FarmError`."""
+    """Validate a client's request, and return the frames that it would keep. Raises `FarmError`."""
     parse_submitted_job(bytes(wanted.job))
-    if wanted.only_frames and scan is None:  # for the size of its pictures
+    if wanted.only_frames and scan is None:  # The scan tells the size of the new pictures.
         path, _ = await checked_blend(wanted.blendfile)
         scene = JobSource.of_request(wanted).job["settings"].get("scene") or ""
         scan = await scan_blend(path, context.folder, scene=str(scene))
@@ -133,9 +139,10 @@ async def ask(
 async def new_version(
     comparison: Comparison, wanted: SubmissionWanted, scan: ScanResult | None = None
 ) -> NewVersion:
-    """Return what a submission keeps by its files. Raises `Refused` for wrong `only_frames`.
+    """Decide by comparing files which frames a submission keeps.
 
-    `scan`: of the files that it submits; else they are taken as they are now.
+    With a `scan`, no frame is proved unchanged if a file was saved after that scan. Raises
+    `Refused` if the request's `only_frames` cannot be honoured.
     """
     new = JobSource.of_request(wanted)
     found = await _by_files(comparison, new, scan)
@@ -158,7 +165,10 @@ async def new_version(
 async def by_keys(
     context: SubmissionContext, estimate: NewVersion, submitted: Submitted
 ) -> NewVersion:
-    """Return what a submission keeps, once its files are stored. Raises `FarmError`."""
+    """Refine the estimate of kept frames by their keys, once the job's files are stored.
+
+    Raises `FarmError`.
+    """
     wanted, find_blender = submitted.wanted, context.blender_for_keys
     program = await find_blender(wanted.blender_path, submitted.saved_by) if find_blender else ()
     blender = KeyBlender(program, context)
@@ -181,7 +191,7 @@ async def by_keys(
 def without_lost(
     changes: ChangedFrames, kept: set[int], lost: Collection[int], stale_frames: str
 ) -> ChangedFrames:
-    """Return a new version's changes, once the files of some `kept` frames turn out to be lost."""
+    """Correct the description of a new version after the files of some kept frames were lost."""
     due, left = {*listed_frames(changes.frames), *lost}, kept.difference(lost)
     stale = left.intersection(listed_frames(stale_frames))
     return _described(_Earlier.of(changes), due, left, _Proof(left, [*changes.causes]), stale)
@@ -190,7 +200,7 @@ def without_lost(
 def with_new_look(
     changes: ChangedFrames, finished_again: Collection[int], lacking_raw_passes: Set[int]
 ) -> ChangedFrames:
-    """Return a new version's changes, if some of its frames need no render but for their passes."""
+    """Add to a new version's description which frames are made from raw passes, and which not."""
     rendered = {*listed_frames(changes.frames)}.difference(finished_again)
     lacking = rendered & lacking_raw_passes
     if not finished_again:
@@ -212,9 +222,10 @@ async def _was_saved(wanted: SubmissionWanted, scan: ScanResult) -> bool:
 async def _decided(
     comparison: Comparison, search: KeySearch, estimate: NewVersion, frames: set[int]
 ) -> NewVersion:
-    """Keep the frames whose keys are known.
+    """Keep each frame whose key an earlier version has.
 
-    The estimate stands for those that lack a key, unless a key disproves it in another frame.
+    For frames without a key, the estimate from comparing files still holds, unless a key has
+    contradicted that estimate in another frame.
     """
     origins = {one.frame: one for one in search.origins()}
     same_job, same = "", set[int]()
@@ -258,7 +269,7 @@ async def _decided(
 async def _after_miniatures(
     version: NewVersion, check: MiniatureCheck, frame_s: float, frames: set[int]
 ) -> NewVersion:
-    """Let miniatures settle the doubts. If one differs, the version reuses nothing."""
+    """Check the doubtful frames with small test renders. After one difference, reuse nothing."""
     doubts = version.doubts
     if not (doubts.frames and is_check_wanted()):
         return version
@@ -304,7 +315,7 @@ async def _by_files(comparison: Comparison, new: JobSource, scan: ScanResult | N
         proof = _Proof(set(), proof.causes, _SAVED_MEANWHILE)
     kept = usable if only else usable & proof.same
     keep = {"job_id": old.job_id, "frames": format_frames(kept), "proved": not only}
-    # Without a comparison, the artist's word stands.
+    # If the files cannot be compared, the artist's choice of frames is trusted: nothing is stale.
     stale = kept & await comparison.stale_frames(old)
     stale |= kept - proof.same if proof.causes and not proof.obstacle else set()
     if only and (old.frames & frames) - only - kept:
@@ -369,7 +380,7 @@ def _check_request(new: JobSource, only: set[int]) -> None:
 
 
 def _check_picture(old: JobSource, title: str, new: JobSource, now: Picture | None) -> None:
-    """One sequence must have one size and format."""
+    """Refuse to keep frames of another size or format, as a sequence must not mix them."""
     before = old.picture or now
     if now and before and before.size != now.size:
         problem = f"“{title}” has frames of {before.size} pixels, but the scene has {now.size} now."
@@ -383,9 +394,10 @@ def _check_picture(old: JobSource, title: str, new: JobSource, now: Picture | No
 async def _last_version(
     comparison: Comparison, earlier: Sequence[JobSource], new: JobSource, wanted: set[int]
 ) -> tuple[JobSource | None, set[int]]:
-    """Return the last version with the same settings, and which wanted frames it can give.
+    """Return the last version with the same settings, and the wanted frames that it can supply.
 
-    One with less than half of them, such as a trial of the fix, only counts if none has more.
+    A version that covers less than half of the wanted frames, such as a test of a fix, is only
+    chosen if no other version covers more.
     """
     frames_of = _frames_on_request if new.wanted.only_frames else _comparable_frames
     best: tuple[JobSource | None, set[int]] = None, set()
@@ -402,7 +414,10 @@ async def _last_version(
 
 
 async def _frames_on_request(comparison: Comparison, old: JobSource) -> _Frames | None:
-    """An unfinished job counts: frames from before it would undo the fix that it renders."""
+    """Return the frames that `--only` can keep from a job; None if the job does not count.
+
+    An unfinished job counts, because frames of an older job would undo the fix that it renders.
+    """
     status = await comparison.status(old.job_id)
     if status == "completed":
         return _Frames(old.frames, old.frames)
@@ -414,7 +429,10 @@ async def _frames_on_request(comparison: Comparison, old: JobSource) -> _Frames 
 
 
 async def _comparable_frames(comparison: Comparison, old: JobSource) -> _Frames | None:
-    """Frames that a job has kept on request were not made from its file."""
+    """Return the frames of a completed job that were made from its own files; None for other jobs.
+
+    Frames that the job has kept on request are left out, as they show an older file.
+    """
     if await comparison.status(old.job_id) != "completed":
         return None
     kept = (await comparison.farm.call(routes.FETCH_JOB_DETAILS, old.job_id)).kept
@@ -448,11 +466,11 @@ async def _prove(
 async def _obstacle(
     comparison: Comparison, earlier: Sequence[JobSource], old: JobSource, new: JobSource
 ) -> str:
-    """Say why the files that can be compared may not be those that frames are made from."""
+    """Return why comparing files would prove nothing about the frames, or "" if it would."""
     for job_id in awaited_ids(new.job):
         if await comparison.status(job_id) != "completed":
             return "The job may read results that another one has yet to make."
-    if old.output:  # its files were copied, and the farm knows its frames
+    if old.output:  # Delivered frames are on record, so the farm notices if they are replaced.
         return ""
     cause = await comparison.replaced(old, earlier)
     return cause and f"In the shared folder, {cause}."

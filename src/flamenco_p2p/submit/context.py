@@ -1,4 +1,4 @@
-"""What submissions work with, in a node or without one, and the jobs that a new job waits for."""
+"""The services that a submission uses, and helpers for the jobs that a new job waits for."""
 
 from __future__ import annotations
 
@@ -42,30 +42,39 @@ HeadStart = Callable[[ExpectedJob], AbstractAsyncContextManager[OnStored]]
 
 
 async def _start_nothing(_version: tuple[int, int], _need: DeviceNeed) -> None:
-    """Start no Blender, as this program renders nothing."""
+    """Do nothing. This is the default for a command without a node, which renders nothing."""
 
 
 class SubmissionContext(Struct, frozen=True, kw_only=True):
-    """What a submission works with.
+    """The services that a submission uses. A node provides them, or a command without a node.
 
-    `url`: of the node that takes the job. `shared_folders`: those that all machines see, as paths
-    on this machine. `register_output_folder`: returns the job's fields `home` and `home_id` for a
-    folder of this machine; it blocks. `folder`: for temporary files. `start_blender`: starts the
-    given version for the job's first frames, on machines that are free; again with what the scene
-    needs, once that is known. `waiting_blender`: this machine's, if it has this command.
-    `head_start`: copies stored files to other machines while its context is open.
-    `find_output_folder`: returns the folder of a `home_id`, if it is on this machine; it blocks.
-    `add_retouches`: records them for the deliveries into a folder; it blocks.
-    `retouches_among`: returns the results that were recorded like that; it blocks.
-    `sources`: the folder for `job_sources`. `outlasts`: it may work on once the job exists.
-    `blob_path`: if files are stored on this machine. `inventory_turn`: see `inventories.keep`.
-    `workspaces`: lays out such stored files. `blender_for_keys`: takes the artist's Blender and a
-    file's version. `runs_scripts`: a worker on this machine runs the scripts of submitted files.
+    `url` returns the address of the node that takes the job. `shared_folders` returns the local
+    paths of the folders that all machines see. `folder` is for temporary files, and `sources` is
+    the folder for the records of `job_sources`. `outlasts` is true if this process keeps running
+    after the job exists, so that it can do slow work afterwards.
+
+    Four functions use this machine's records of output folders, and all of them block.
+    `register_output_folder` returns the job's fields `home` and `home_id` for a folder.
+    `find_output_folder` returns the folder of a `home_id`, if that is on this machine.
+    `add_retouches` records retouched files for the deliveries into a folder, and
+    `retouches_among` returns which of some blobs were recorded as retouches.
+
+    `start_blender` starts a version of Blender on free machines, for the job's first frames. It is
+    called again once the devices that the scene needs are known. `waiting_blender` returns this
+    machine's waiting Blender, if that was started with the given command. While the context of
+    `head_start` is open, stored files are copied to other machines.
+
+    `blob_path` and `workspaces` are None unless files are stored on this machine. They locate a
+    stored file, and lay out a checkout. `blender_for_keys` returns the command of the Blender that
+    makes keys, given the artist's Blender and the version that saved the file. `runs_scripts` says
+    whether this machine's worker runs the scripts in submitted files. `inventory_turn` lets only
+    one inventory be made at a time.
     """
 
     url: Callable[[], str]
     shared_folders: Callable[[], Iterable[str]]
-    shared_paths_differ: Callable[[], bool] = lambda: False  # from system to system
+    # This says whether a shared folder has different paths on different operating systems.
+    shared_paths_differ: Callable[[], bool] = lambda: False
     target: UploadTarget
     register_output_folder: Callable[[Path], Mapping[str, str]]
     digests: DigestCache
@@ -85,7 +94,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     inventory_turn: asyncio.Lock = msgspec.field(default_factory=asyncio.Lock)
 
     async def awaited_jobs(self, ids: Sequence[str]) -> list[AwaitedJob]:
-        """Return those of these jobs that deliver their results here. Raises `FarmError`."""
+        """Return the jobs among `ids` that deliver results to this machine. Raises `FarmError`."""
         found = []
         for job_id in filter(parse_id, ids):
             try:
@@ -111,7 +120,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
 
 
 def awaited_ids(job: Mapping[str, Any]) -> list[str]:
-    """Return the jobs that a new job waits for; the farm refuses conditions that are invalid."""
+    """Return the ids of the jobs that a new job waits for. The farm validates them later."""
     match job:
         case {"conditions": {"after": list(dependencies)}}:
             return [str(one.get("job_id")) for one in dependencies if isinstance(one, dict)]
@@ -122,9 +131,11 @@ def awaited_ids(job: Mapping[str, Any]) -> list[str]:
 def wait_for_whole_jobs(
     job: Mapping[str, Any], other_frames: Collection[str], *, is_shared: bool
 ) -> bool:
-    """Let a new job wait for all of the jobs of which it reads other frames; True if that is new.
+    """Stop a new job from waiting frame by frame where that is unsafe; return whether it changed.
 
-    In a shared folder, it is unknown which job makes which files.
+    `other_frames` names the jobs from which a frame reads more than the file with its own number.
+    The new job must wait until these jobs are complete. In a shared folder, it is unknown which job
+    makes which files, so one such sequence affects all jobs.
     """
     dependencies = [
         one
@@ -140,9 +151,10 @@ def wait_for_whole_jobs(
 def awaited_settings(
     settings: Mapping[str, Any], jobs: Sequence[AwaitedJob], own_output: str
 ) -> list[str]:
-    """Return the settings that name results of these jobs, although they are in `own_output`.
+    """Return the paths in a job's own output folder that its settings name as inputs.
 
-    Jobs often share their output folder, but not the folders with their frames.
+    These paths lead to results of the awaited `jobs`. Jobs often share their output folder, but
+    not the folders with their frames.
     """
     frames = with_forward_slashes(str(settings.get(OUTPUT_PATH_SETTING) or f"{own_output}/"))
     own = frames.rpartition("/")[0]
@@ -155,7 +167,10 @@ def awaited_settings(
 
 
 def list_file(listed: Sequence[AwaitedFiles], folder: Path) -> NeededFile:
-    """Return the file that tells machines which results to add. `folder`: for it. Blocks."""
+    """Write into `folder` the list of other jobs' results that workers add to the checkout.
+
+    Blocks.
+    """
     path = folder / LIST_PLACE
     path.write_bytes(msgspec.json.encode(listed))
     return NeededFile.of(path, LIST_PLACE)

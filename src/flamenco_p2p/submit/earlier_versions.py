@@ -1,4 +1,4 @@
-"""Finds the earlier jobs of a shot that have rendered it with the same settings."""
+"""Decide whether an earlier job of a shot has rendered it in the same way as a new job would."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ FILE_NAME: Final = frozenset({"blendfile", "shown_file"})
 
 
 def has_same_settings(old: JobSource, new: JobSource) -> bool:
-    """What follows the scene may differ: that is a change of the file."""
+    """Return whether the artist has chosen the same job type, settings and overrides for two jobs.
+
+    Settings that are read from the scene may differ, since that counts as a change of the file.
+    """
     chosen = {"scene", *old.recipe.settings, *new.recipe.settings} - BESIDES_PICTURES - FILE_NAME
     return (
         old.job.get("type") == new.job.get("type")
@@ -34,7 +37,7 @@ def has_same_settings(old: JobSource, new: JobSource) -> bool:
 
 
 def other_surroundings(old: JobSource, new: JobSource) -> list[str]:
-    """Name what makes the same file render differently in the same Blender."""
+    """Name what else than files and settings differs between two jobs, such as their add-ons."""
 
     def facts(source: JobSource) -> dict[str, object]:
         job, wanted = source.job, source.wanted
@@ -56,14 +59,15 @@ def _addons(profile: BlenderProfile) -> dict[str, object]:
 async def frames_of_submitted_files(
     comparison: Comparison, old: JobSource, frames: Sequence[FinishedFrame]
 ) -> set[int]:
-    """Return those of a job's frames that show its files as they were submitted.
+    """Return the frames of a job that show its files as they were at the submission.
 
-    Others were kept on request, or rendered after a file in a shared folder was saved.
+    This leaves out frames that were kept on request, and frames that were rendered after a file
+    in a shared folder was saved again.
     """
     proved = [one for one in frames if one.is_proved]
-    if old.output:  # its files were copied
+    if old.output:  # The job's files were copied, so later saves cannot have affected it.
         return {one.frame for one in proved}
-    # Flamenco's worker and older versions do not tell what they have opened.
+    # Flamenco's worker and older releases do not report which state of a file they have opened.
     is_doubtful = await comparison.was_saved_meanwhile(old)
     return {
         one.frame

@@ -39,13 +39,16 @@ T = TypeVar("T")
 
 AT_ONCE: Final = 4
 CHUNK_FILES: Final = 64
-CHUNK_BYTES: Final = 8 * 1024 * 1024  # other machines get a chunk only once all of it is stored
-TIMESTAMP_TOLERANCE_NS: Final = 2 * 10**9  # some disks store times only to two seconds
+# Chunks of files are kept small, because other machines get a chunk only once all of it is stored.
+CHUNK_BYTES: Final = 8 * 1024 * 1024
+TIMESTAMP_TOLERANCE_NS: Final = 2 * 10**9  # Some disks store times only to two seconds.
 TRIES: Final = 6
-RECHECK_AFTER_S: Final = 300.0  # stored blobs are safe from cleanup for this long
-PATIENCE_S: Final = 10.0  # with a drive that hangs, as giving up wastes what was read
+RECHECK_AFTER_S: Final = 300.0  # Stored blobs are safe from cleanup for this long.
+# An upload waits this long for a drive that hangs, since giving up wastes what was read.
+PATIENCE_S: Final = 10.0
 SPEED_WINDOW_S: Final = 5.0
-_PAUSE_S: Final = 0.5  # before the second try; then longer
+# The pause before a changing file is read again grows by this much each time.
+_PAUSE_S: Final = 0.5
 
 OnStored = Callable[[Sequence[Blob]], None]
 
@@ -60,17 +63,17 @@ class FileUpload:
 
     _target: UploadTarget
     _digests: DigestCache
-    _folder: Path  # for temporary copies of .blend files
+    _folder: Path  # Temporary copies of edited .blend files go here.
     _progress: Progress
-    stored: dict[str, Blob] = field(default_factory=dict)  # by place
+    stored: dict[str, Blob] = field(default_factory=dict)  # The keys are paths in the checkout.
 
     async def upload(
         self, files: Sequence[NeededFile], on_stored: OnStored = lambda _: None
     ) -> Blob:
-        """Store files; return their manifest. Raises `FarmError`, `BlendChanged`.
+        """Store files, and return the blob of their manifest. Raises `FarmError`, `BlendChanged`.
 
-        `on_stored` gets the blobs as soon as they are stored. When cancelled, its threads stop
-        and leave nothing behind.
+        `on_stored` is called with blobs as soon as they are stored. If the upload is cancelled,
+        its threads stop and leave nothing behind.
         """
         await self.make_room(files)
         for _ in range(TRIES):
@@ -86,7 +89,7 @@ class FileUpload:
         )
 
     async def make_room(self, files: Sequence[NeededFile]) -> None:
-        """Make room for the new files. Raises `TemporarilyUnavailable` if that is impossible."""
+        """Free disk space for the files that are new. Raises `TemporarilyUnavailable` otherwise."""
         if await self._target.spare_bytes() >= sum(file.size for file in files):
             return
         await self._target.make_room(await drives.wait(self._folder, self._new_bytes, files))
@@ -134,7 +137,7 @@ class FileUpload:
         )
 
     def _store(self, files: Sequence[NeededFile]) -> list[NeededFile]:
-        """Store files; return those that another program is changing."""
+        """Store files, and return the files that failed because they changed during the reading."""
         contents = [_content(file) for file in files]
         known = self._digests.lookup(zip(contents, (one.changed_ms for one in files), strict=True))
         present = self._present(known)
@@ -216,19 +219,22 @@ def _content(file: NeededFile) -> FileVersion:
 
 
 def present_version(path: bytes, edits: bytes = b"") -> FileVersion:
-    """Raises `OSError`. Blocks."""
+    """Return a file's present size, modification time and inode. Raises `OSError`. Blocks."""
     drives.progress(path)
     status = os.stat(path)  # noqa: PTH116 -- for speed
     return FileVersion(path, edits, status.st_size, status.st_mtime_ns, status.st_ino)
 
 
 def changed_ms(file: FileVersion) -> int:
-    """See `DigestCache.lookup`. Raises `OSError`. Blocks."""
+    """Return a file's `st_ctime` in milliseconds. Raises `OSError`. Blocks.
+
+    Unlike the modification time, this time cannot be preserved by a copy such as `cp -p`.
+    """
     return os.stat(file.path).st_ctime_ns // 10**6  # noqa: PTH116 -- for speed
 
 
 def is_settled(file: FileVersion, at_ms: int) -> bool:
-    """Return whether every change after an instant gives the file another time."""
+    """Return whether a file is so old at `at_ms` that any later change alters its timestamp."""
     return file.mtime_ns < at_ms * 10**6 - TIMESTAMP_TOLERANCE_NS
 
 
@@ -255,7 +261,8 @@ def write_edited_blend(original: Path, copy: Path, edits: Sequence[ByteEdit]) ->
     with ExitStack() as stack:
         source, compression = stack.enter_context(open_blend(original))
         target: IO[bytes] = stack.enter_context(copy.open("wb"))
-        if compression == "zstd":  # the Blenders of gzip files cannot read it
+        # A gzip file is copied uncompressed, as the old Blenders that use gzip cannot read zstd.
+        if compression == "zstd":
             import zstandard
 
             target = stack.enter_context(zstandard.ZstdCompressor(1).stream_writer(target))
@@ -315,7 +322,7 @@ class Progress:
             self._bytes_done += size
 
     def speed(self, now_s: float) -> float:
-        """Return the bytes per second, by the calls of the last few seconds."""
+        """Return the recent speed in bytes per second. Each call adds a sample to measure by."""
         self._samples.append((now_s, done := self.bytes_done))
         while len(self._samples) > 2 and self._samples[1][0] < now_s - SPEED_WINDOW_S:
             self._samples.popleft()

@@ -1,4 +1,4 @@
-"""How the command, the library and the add-on follow submissions and jobs, and repeat requests.
+"""Follow submissions and repeat failed requests, for the command, the library and the add-on.
 
 The add-on contains a copy of this file, so it uses only the standard library of Python 3.10. The
 coroutines await only what their callers pass, so the add-on runs them without an event loop.
@@ -11,8 +11,9 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, Protocol, TypeVar
 
-FINAL_STATES: Final = frozenset({"done", "failed", "aborted"})  # of a submission
-FINAL_STATUSES: Final = frozenset({"completed", "failed", "canceled", "deleted"})  # of a job
+FINAL_STATES: Final = frozenset({"done", "failed", "aborted"})  # A submission ends in these states.
+# A job ends in these statuses.
+FINAL_STATUSES: Final = frozenset({"completed", "failed", "canceled", "deleted"})
 RETRY_S: Final = 0.5
 
 
@@ -29,12 +30,12 @@ S = TypeVar("S", bound=_Submission)
 
 @dataclass(frozen=True)
 class Retry:
-    """Repeats a request after temporary errors; raises the last one when the pauses run out."""
+    """Repeats a request after temporary errors, and raises the last error when pauses run out."""
 
     is_temporary: Callable[[Exception], bool]
-    pauses_s: Callable[[], Iterable[float]]  # called anew for each request
+    pauses_s: Callable[[], Iterable[float]]  # Each request gets a new series of pauses.
     sleep: Callable[[float], Awaitable[None]]
-    on_error: Callable[[Exception], None] = lambda _: None  # before each pause
+    on_error: Callable[[Exception], None] = lambda _: None  # This is called before each pause.
 
     async def __call__(self, request: Callable[[], Awaitable[T]]) -> T:
         pauses_s = iter(self.pauses_s())
@@ -54,10 +55,11 @@ async def follow_submission(
     show: Callable[[S], None],
     retry: Retry,
 ) -> S:
-    """Begin a submission at this machine's node; return it in a final state.
+    """Begin a submission at this machine's node, and follow it until it has ended.
 
-    `progress` waits for a change, and returns None if the node has forgotten the id in a restart.
-    `begin` is then called again: it must always send the same key, so that there is only one job.
+    `progress` waits for a change. It returns None if the node has restarted and forgotten the
+    submission, and then `begin` is called again. So `begin` must always send the same idempotency
+    key, or there would be two jobs.
     """
     submission = await retry(begin)
     while submission.state not in FINAL_STATES:

@@ -1,8 +1,11 @@
 """Keep inventories of the .blend files of jobs, and compare them with the present files.
 
-They lie beside the `job_sources`, named by content, and so do the answers of comparisons. A child
-process makes both: reading a .blend is slow Python, and takes memory. What is lost, as after a
-crash, is made again if the content is still somewhere; else all frames count as changed.
+An inventory summarises a .blend, so that the file can be compared after it has been overwritten.
+Inventories lie beside the `job_sources`, named by content, and so do the answers of comparisons.
+A child process makes both, because reading a .blend in Python is slow and takes much memory.
+
+A lost inventory is made again if the file's content is still somewhere. Otherwise all frames count
+as changed.
 """
 
 from __future__ import annotations
@@ -34,17 +37,19 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.system.tools import NO_WINDOW
 
-FOLDER: Final = "fingerprints"  # the name that released versions have stored
+FOLDER: Final = "fingerprints"  # Released versions store inventories under this name.
 _COMMAND: Final = (sys.executable, "-P", "-m", "flamenco_p2p.submit.blend.inventory_child")
 _FIRST_FRAMES_S: Final = 5.0
-_LOW_NICE: Final = 10  # below the renders, but not starved by them: the file may be saved again
+# The child yields to renders, but must not starve: it has to read a file before the next save.
+_LOW_NICE: Final = 10
 _LOW_ON_WINDOWS: Final[int] = getattr(subprocess, "BELOW_NORMAL_PRIORITY_CLASS", 0)
 
 
 async def keep(sources: JobSources, source: JobSource, turn: asyncio.Lock | None) -> None:
-    """Keep the inventories of a new job's files. Raises `OSError`, `FarmError`.
+    """Make and save the inventories of a new job's .blend files. Raises `OSError`, `FarmError`.
 
-    `turn`: lets a node run one child at a time. A command has none, and waits for no child.
+    A node passes the lock `turn`, so that it runs one child process at a time. A command passes
+    None; it starts the child and does not wait for it.
     """
     order = _order(sources, source)
     kept = [sources.folder / FOLDER / one.key for one in order.old.values()]
@@ -54,7 +59,8 @@ async def keep(sources: JobSources, source: JobSource, turn: asyncio.Lock | None
         await asyncio.to_thread(_forget_oldest, sources)
         await asyncio.to_thread(_start_detached, order)
         return
-    if len(source.copies) == len(kept):  # nobody can overwrite these
+    # Nobody can overwrite the stored copies, so the job's first frames may go first.
+    if len(source.copies) == len(kept):
         await asyncio.sleep(_FIRST_FRAMES_S)
     async with turn:
         await _run(order, sources, source)
@@ -84,7 +90,10 @@ async def between(sources: JobSources, old: JobSource, new: JobSource) -> SceneC
 async def _compare(
     sources: JobSources, source: JobSource, order: InventoryOrder, new: dict[str, BlendVersion]
 ) -> SceneChanges | None:
-    """Compare the files of an order with `new`, as a job renders them. Raises `OSError`."""
+    """Compare the old files of `order` with `new`, for the scene and frames of the job `source`.
+
+    Raises `OSError`.
+    """
     settings = source.job["settings"]
     cameras = {"cameras": settings["cameras"]} if settings.get("cameras") else {}
     order = structs.replace(
@@ -103,14 +112,14 @@ async def _compare(
 def _order(sources: JobSources, source: JobSource) -> InventoryOrder:
     old = {}
     for key, (file, sha) in source.blends.items():
-        backup = file.path + b"1"  # Blender renames the file to this when it saves
+        backup = file.path + b"1"  # When it saves, Blender renames the previous file to `.blend1`.
         places = (*filter(None, [source.copies.get(sha)]), file.path, backup)
         old[key] = _version(file, sha, places, source.scanned_ms)
     return InventoryOrder(folder=os.fsencode(sources.folder / FOLDER), old=old)
 
 
 def _present(sources: JobSources, source: JobSource) -> dict[str, BlendVersion]:
-    """Raises `OSError`. Blocks."""
+    """Identify the present contents of a job's .blend files. Raises `OSError`. Blocks."""
     now_ms = clock.now_ms()
     files = {key: present_version(file.path) for key, (file, _) in source.blends.items()}
     return {
@@ -129,7 +138,7 @@ def _hash(value: object) -> str:
 
 
 async def _run(order: InventoryOrder, sources: JobSources, source: JobSource) -> None:
-    """Run the child to its end; with a low priority, unless somebody waits for its answer."""
+    """Run the child process to its end. Its priority is low unless somebody awaits an answer."""
     child = await asyncio.create_subprocess_exec(
         *_COMMAND,
         stdin=subprocess.PIPE,
@@ -149,7 +158,7 @@ async def _run(order: InventoryOrder, sources: JobSources, source: JobSource) ->
         if child.returncode is None:
             with suppress(ProcessLookupError):
                 child.kill()
-            await _ends_within(child, drives.STOP_S)  # a drive that hangs may hold the child
+            await _ends_within(child, drives.STOP_S)  # A hung drive may delay even a kill.
     await asyncio.to_thread(_forget_oldest, sources)
 
 
@@ -179,10 +188,10 @@ def _start_detached(order: InventoryOrder) -> None:
 
 def _renice(pid: int) -> None:
     if sys.platform != "win32":
-        with suppress(OSError):  # the priority is lower already
+        with suppress(OSError):  # The call fails if the priority is lower already.
             os.setpriority(os.PRIO_PROCESS, pid, _LOW_NICE)
 
 
 def _forget_oldest(sources: JobSources) -> None:
-    with suppress(OSError):  # another child has just renamed a file
+    with suppress(OSError):  # Another child process may have just renamed a file.
         sources.forget_oldest(FOLDER)

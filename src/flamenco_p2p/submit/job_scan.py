@@ -1,4 +1,4 @@
-"""The scan of a .blend as one job sees it: with its overrides, and once for all jobs of a set."""
+"""Scan a .blend with regard to a job's overrides, and share one scan among the jobs of a set."""
 
 from __future__ import annotations
 
@@ -26,18 +26,18 @@ Scan = partial[Coroutine[Any, Any, ScanResult]]
 
 _KEPT_S: Final = 300.0
 
-# By their arguments. They belong to the process, as a terminal without a node has a new context for
-# each job.
+# Recent scans are cached here by their arguments. The cache is global, because a command without a
+# node has a new context for each job.
 _scans: dict[str, ScanResult] = {}
 
 
 def overrides_of(job: Mapping[str, Any]) -> dict[str, Any]:
-    overrides = job.get("overrides")  # the manager checks them
+    overrides = job.get("overrides")  # The manager validates the overrides later.
     return overrides if isinstance(overrides, dict) else {}
 
 
 def overridden_paths(overrides: Mapping[str, Any], blendfile: Path) -> dict[str, tuple[str, bool]]:
-    """Return the absolute paths that overrides may name, each with whether it surely is one."""
+    """Return, for each override that may name a file, the absolute path and if it surely is one."""
     return {
         name: (absolute(text, blendfile.as_posix()), is_sure)
         for name, (text, is_sure) in input_paths(overrides).items()
@@ -55,7 +55,7 @@ def refuse_missing_overrides(found: Iterable[Problem]) -> None:
 
 
 def is_combination(job: Mapping[str, Any]) -> bool:
-    """Return whether other jobs of its set render the same file."""
+    """Return whether a job is one of several in its set that render the same file."""
     match job:
         case {"set": {"labels": dict(labels)}}:
             return bool(labels.keys() - {"file"})
@@ -64,9 +64,9 @@ def is_combination(job: Mapping[str, Any]) -> bool:
 
 
 async def scan_for_job(job: Mapping[str, Any], run: Scan, early: ScanResult | None) -> ScanResult:
-    """Return a scan that the caller may change.
+    """Return the scan of a job's .blend, as a copy that the caller may change.
 
-    `run`: `scan_blend` with its arguments. `early`: its result, if that is known.
+    `run` is `scan_blend` with its arguments. `early` is its result, if that is known already.
     """
     overrides = overrides_of(job)
     scan = await _once_for_set(job, run, early)
@@ -76,12 +76,12 @@ async def scan_for_job(job: Mapping[str, Any], run: Scan, early: ScanResult | No
 
 
 def lacks_unseen(found: Iterable[Problem]) -> bool:
-    """Return whether files are missing that overrides may bring into the picture."""
+    """Return whether unused files are missing, which an override might bring into the picture."""
     return any(one.kind == "missing" and not one.blocks for one in found)
 
 
 def unsolved_problems(scan: ScanResult, overridden: Collection[str]) -> list[Problem]:
-    """Return the problems of a scan, without those that overrides of these names solve."""
+    """Return the problems of a scan, except the problems that the named overrides solve."""
     own = f"scene “{scan.scene}”"
     left = (
         one
@@ -104,7 +104,7 @@ async def _once_for_set(job: Mapping[str, Any], run: Scan, early: ScanResult | N
 
 
 def keep_for_set(run: Scan, scan: ScanResult) -> None:
-    """Keep a copy of a scan for a while, for the jobs that follow."""
+    """Cache a copy of a scan for a few minutes, for the following jobs of the same set."""
     if run.keywords["scene"] == "" and scan.scene:
         keep_for_set(partial(run, scene=scan.scene), scan)
     _scans[key := _key(run)] = structs.replace(scan, files=[*scan.files], problems=[*scan.problems])

@@ -44,7 +44,7 @@ from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.wire.job_types import AvailableJobSetting, AvailableJobType
 
 AskNode = Callable[[dict[str, Any]], Awaitable[bytes]]
-"""Returns the answer of the Blender of this machine's node; b"": there is none."""
+"""Asks the waiting Blender of this machine's node. Returns its answer, or b"" without one."""
 
 IDLE_S: Final = 300.0
 
@@ -59,7 +59,7 @@ _FALSE_WORDS: Final = frozenset({"false", "no", "off", "0"})
 
 
 def is_path_of_other_system(path: str) -> bool:
-    """Return whether a path is absolute on Windows only, and this is another system."""
+    """Return whether a path is absolute only on Windows, while this machine is not Windows."""
     return sys.platform != "win32" and is_windows_path(path)
 
 
@@ -92,13 +92,14 @@ async def opened_scene(
 ) -> AsyncIterator[OpenScene]:
     """Start a Blender that opens `blendfile`, and end it with this context.
 
-    With `ask_node`, it only starts if that gives no answer, or one with errors: they may have to do
-    with the node's environment. Raises `Refused` if the file is not a .blend, or if Blender cannot
-    be started.
+    With `ask_node`, the node's waiting Blender is asked first. A new Blender then starts only if
+    there is no answer, or if the answer has errors, which the node's environment may have caused.
+
+    Raises `Refused` if the file is not a .blend, or if Blender cannot be started.
     """
     blendfile, saved_by = await drives.run(blendfile, check_blend_file, blendfile)
     async with temporary_folder() as folder, AsyncExitStack() as stack:
-        # The order matters: options apply to later arguments only.
+        # The order matters: Blender applies an option only to the arguments after it.
         argv = [*blender_argv, "-b", "--factory-startup", "--disable-autoexec"]
         argv += ["--python-expr", f"import bpy; print({_STARTED!r}, flush=True)", str(blendfile)]
         argv += call_arguments(calls.answer_questions, str(folder / _ANSWER))
@@ -109,7 +110,7 @@ async def opened_scene(
 
 
 class KeptBlenders(AsyncExitStack):
-    """Blenders that read one file after the other, as starting one takes longer than most files."""
+    """Keeps Blenders running to read further files, as a start takes longer than most files."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -119,7 +120,7 @@ class KeptBlenders(AsyncExitStack):
     async def opened_scene(
         self, argv: Sequence[str], blendfile: Path, ask_node: AskNode | None
     ) -> AsyncIterator[OpenScene]:
-        """Like the function of this name. A Blender is only kept if all went well."""
+        """Open a .blend in an idle Blender or a new one. After an error, that Blender is ended."""
         async with AsyncExitStack() as stack:
             if idle := self._idle.setdefault(tuple(argv), []):
                 scene, kept = idle.pop()
@@ -138,19 +139,23 @@ class KeptBlenders(AsyncExitStack):
 class OpenScene:
     """A Blender that opens a .blend, and then answers requests. See `opened_scene`."""
 
-    blender: Sequence[str]  # its command
+    blender: Sequence[str]  # This is the command that starts Blender.
     blendfile: Path
     saved_by: tuple[int, int]
-    folder: Path  # for its answer and its log
+    folder: Path  # Blender writes its answer and its log here.
     ask_node: AskNode | None
     process: asyncio.subprocess.Process | None
     start: Callable[[], Awaitable[asyncio.subprocess.Process]]
-    stays: bool = False  # for further requests
+    stays: bool = False  # If this is true, Blender keeps running for further requests.
 
     async def contents(self, idle_s: float, on_wait: Callable[[float], None]) -> Contents:
-        """Return the file's scenes, cameras, view layers and variants. See `evaluate`."""
+        """Return the file's scenes, cameras, view layers and variants.
+
+        `idle_s` and `on_wait` work as in `evaluate`.
+        """
         request = ContentsQuestion(blendfile=str(self.blendfile), contents=True, stays=True)
-        self.stays = True  # also an own Blender that takes over from the node's midway
+        # If a new Blender takes over from the node's Blender midway, it must keep running, too.
+        self.stays = True
         found = await self._ask_node(request, Contents)
         return found or await self._ask_blender(request, Contents, idle_s, on_wait)
 
@@ -168,7 +173,8 @@ class OpenScene:
         """Determine the settings that `given` lacks, in the scene with its overrides.
 
         The values in `given` are kept, except that `blendfile` is always the file's own path. A
-        given scene name selects the scene. `scene_output`: save the frames where the scene says.
+        given scene name selects the scene. With `scene_output`, the frames are saved at the scene's
+        own output path.
 
         Blender may take as long as it needs, but is stopped if it uses neither processor nor disk
         for `idle_s` seconds. `on_wait` is called every second with the seconds so far. Raises
@@ -182,7 +188,8 @@ class OpenScene:
         if any((s.key, s.type) == ("blendfile", "string") for s in settings):
             given["blendfile"] = str(self.blendfile)
         names = (given.get(one.key) for one in settings if one.eval == "C.scene.name")
-        chosen = next((name for name in names if isinstance(name, str)), "")  # "": the active scene
+        # An empty name selects the active scene.
+        chosen = next((name for name in names if isinstance(name, str)), "")
         frames = parse_frames(str(given["frames"])) if scene_output and given.get("frames") else []
         request: SettingsQuestion = {
             "job_name": job_name,
@@ -240,7 +247,7 @@ class OpenScene:
         try:
             async with idle_timeout(idle_s, on_wait) as watch:
                 watch(process.pid)
-                with suppress(ConnectionError):  # the status tells why it has ended
+                with suppress(ConnectionError):  # If Blender has ended, its exit status tells why.
                     process.stdin.write(msgspec.json.encode(request) + b"\n")
                     await process.stdin.drain()
                 while process.returncode is None and not await asyncio.to_thread(file.exists):
@@ -256,7 +263,7 @@ class OpenScene:
             ) from None
         with suppress(FileNotFoundError, msgspec.DecodeError):
             answer = await asyncio.to_thread(read_when_free, file)
-            await asyncio.to_thread(delete_file, file)  # the next answer has the same name
+            await asyncio.to_thread(delete_file, file)  # The next answer gets the same name.
             return msgspec.json.decode(answer, type=kind)
         log = await asyncio.to_thread((self.folder / _LOG).read_text, "utf-8", "replace")
         raise _no_answer(self, process.returncode or 0, log.splitlines())
@@ -266,9 +273,9 @@ class OpenScene:
 async def running_blender(
     argv: Sequence[str], log: Path, variables: Mapping[str, str] | None = None
 ) -> AsyncIterator[asyncio.subprocess.Process]:
-    """Run Blender; it never outlives this context. Raises `Refused` if it cannot be started.
+    """Run Blender, and kill it when this context ends. Raises `Refused` if it cannot be started.
 
-    Its temporary files go beside `log`, as it is ended before it deletes them.
+    Blender's temporary files go beside `log`, because a killed Blender cannot delete them.
     """
     temporary = dict.fromkeys(("TMPDIR", "TEMP", "TMP"), str(log.parent))
     with await asyncio.to_thread(log.open, "wb") as output:
@@ -292,7 +299,7 @@ async def running_blender(
         if process.returncode is None:
             if sys.platform == "win32":
                 process.kill()
-            else:  # also the wrapper with which some systems start Blender
+            else:  # Some systems start Blender through a wrapper, so the whole group is killed.
                 with suppress(ProcessLookupError):
                     os.killpg(process.pid, signal.SIGKILL)
             await process.wait()

@@ -1,7 +1,8 @@
-"""What each job of this machine was made from: its request, and the state of its files.
+"""Record what each job of this machine was made from: its request, and the state of its files.
 
-The farm's manifests do not suffice. They lack the artist's paths, list edited copies of .blend
-files, and jobs in shared folders have none. A record that is lost only makes a shot out of date.
+The farm's manifests do not suffice. They lack the artist's paths and list edited copies of .blend
+files, and jobs in shared folders have no manifest. Losing a record is harmless: the shot merely
+counts as out of date.
 """
 
 from __future__ import annotations
@@ -39,31 +40,35 @@ from flamenco_p2p.wire.submissions import Recipe, SubmissionWanted
 
 T = TypeVar("T")
 
-FOLDER: Final = "job-sources"  # in a node's data folder; without a node, among the user's caches
+# This folder is in a node's data folder. Without a node, it is among the user's caches.
+FOLDER: Final = "job-sources"
 MAX_RECORDS: Final = 10_000
 MAX_BYTES: Final = 500 * 1024**2
 
-# How much is read only for digests: before a submission is answered, and in a node afterwards.
+# These limit the bytes that are read only to get digests: before a submission is answered, and
+# afterwards in a node.
 HASHED_AT_ONCE_BYTES: Final = 8 * 1024**2
 HASHED_LATER_BYTES: Final = 2 * 1024**3
 
 
 class JobSource(Struct, frozen=True, kw_only=True, dict=True):
+    """What one job was made from, as the submitting machine remembers it."""
+
     job_id: str
     scanned_ms: int
     wanted: SubmissionWanted
-    overrides: dict[str, Any]  # as the farm got them
-    files: list[tuple[FileVersion, str]]  # each with its SHA-256; "": it was not read
+    overrides: dict[str, Any]  # These are the overrides as the farm got them.
+    files: list[tuple[FileVersion, str]]  # Each file has its SHA-256, or "" if it was not read.
     libraries: tuple[str, ...]
     searches: frozenset[Search]
-    folders: tuple[str, ...]  # those of its results
-    output: str = ""  # the folder to which they are delivered; "": machines save them themselves
-    awaited: tuple[str, ...] = ()  # the jobs whose results it gets
+    folders: tuple[str, ...]  # The job's results go into these folders.
+    output: str = ""  # Results are delivered here. It is empty if workers save to a shared folder.
+    awaited: tuple[str, ...] = ()  # The job reads the results of the jobs with these ids.
     picture: Picture | None = None
-    sounds: tuple[bytes, ...] = ()  # see `ScanResult`
-    copies: dict[str, bytes] = {}  # the paths of its .blend files in the cache, by SHA-256
-    stale_frames: str = ""  # kept on request, although its files differ there from the earlier ones
-    reverted_ms: int = 0  # when the artist last went back to it
+    sounds: tuple[bytes, ...] = ()  # The scene uses these files only as sounds.
+    copies: dict[str, bytes] = {}  # This maps a .blend's SHA-256 to the path of its stored copy.
+    stale_frames: str = ""  # These frames were kept on request, although they may have changed.
+    reverted_ms: int = 0  # This is when the artist last went back to this version; 0 means never.
 
     @classmethod
     def of_request(cls, wanted: SubmissionWanted) -> JobSource:
@@ -75,7 +80,7 @@ class JobSource(Struct, frozen=True, kw_only=True, dict=True):
 
     @cached_property
     def blends(self) -> dict[str, tuple[FileVersion, str]]:
-        """Those of `files` that are its .blend (""), or a library (by `path_key`)."""
+        """The job's .blend files. The main file has the key "", and a library its `path_key`."""
         keys = {path_key(one): path_key(one) for one in self.libraries}
         keys[path_key(self.wanted.blendfile)] = ""
         found = ((path_key(os.fsdecode(one[0].path)), one) for one in self.files)
@@ -85,13 +90,17 @@ class JobSource(Struct, frozen=True, kw_only=True, dict=True):
         return path_key(path) == path_key(self.wanted.blendfile)
 
     def was_submitted(self, opened: Iterable[OpenedFile]) -> bool:
-        """Return whether a worker has found the .blend files as they were at the submission."""
+        """Return whether the .blend files that a worker opened were in their submitted state."""
         states = {(file.size, file.mtime_ns // 10**6) for file, _ in self.blends.values()}
         return all((one.size, one.mtime_ms) in states for one in opened)
 
     @property
     def has_inventories(self) -> bool:
-        """Older files differ after each save. Other job types may read what a render ignores."""
+        """Whether the job's .blend files can be compared by their inventories.
+
+        Files from before Blender 5 differ after each save. Job types other than the default may
+        read data that a render ignores.
+        """
         series = str(self.job.get("blender", {}).get("version", "5")).partition(".")[0]
         return self.job.get("type") == DEFAULT_JOB_TYPE and series not in ("2", "3", "4")
 
@@ -126,14 +135,18 @@ def source_of(
     output: str, temporary: Path, scanned_ms: int, blob_path: Callable[[Blob], str] | None,
     stale_frames: str,
 ) -> JobSource:  # fmt: skip
-    """`stored`: the uploaded files, by place. `temporary`: the folder of the submission."""
+    """Return the record of a job that was just submitted.
+
+    `stored` maps paths in the checkout to the uploaded blobs. Files in `temporary`, the
+    submission's own folder, are not recorded.
+    """
     settings = msgspec.json.decode(job.settings)
     folders = [
         local_path(f"{{outputs}}/{one}", output) for one in saved_folders(settings, job.name)
     ]
     requested = msgspec.json.decode(wanted.job)
     asked = requested.get("settings", {}).get(OUTPUT_PATH_SETTING)
-    if asked and not stored:  # the farm may have replaced the shared folder by its variable
+    if asked and not stored:  # The farm may have replaced the shared folder by a variable.
         named = Path(str(settings.get(OUTPUT_PATH_SETTING))).parent.name
         folders = [str(Path(asked).parent).replace("{timestamp}", named)]
     files = {one.path: one for one in (*colour_sources(wanted.profile), *scan.files)}.values()
@@ -167,19 +180,25 @@ def source_of(
 
 @dataclass(eq=False)
 class JobSources:
-    """The records in a folder, which is listed only once. Plain methods block.
+    """The folder with the records of this machine's jobs. All methods block.
 
-    A record is named JOB.FILE.FOLDER.json, after its job, its .blend and the job's own folder.
+    A record is named JOB.FILE.FOLDER.json, from the job's id and the hashes of its .blend's path
+    and of its own output folder. So records can be found without reading them. The folder is
+    listed only once.
     """
 
     folder: Path
     digests: DigestCache
 
     def save(self, source: JobSource, hashed_bytes: int) -> JobSource:
-        """Save a record with the digests that it lacks, of small files first. Raises `OSError`."""
+        """Save a record, and add missing digests first. Raises `OSError`.
+
+        At most `hashed_bytes` are read for the digests, beginning with the smallest files.
+        """
         files = []
         for file, sha in sorted(source.files, key=lambda one: one[0].size):
-            hashed_bytes -= 0 if sha else max(file.size, 64 * 1024)  # opening takes time, too
+            # A tiny file counts as 64 KiB, because opening it takes time, too.
+            hashed_bytes -= 0 if sha else max(file.size, 64 * 1024)
             files.append((file, sha or (self.digest(file) if hashed_bytes >= 0 else "")))
         source = structs.replace(source, files=files)
         own = source.folders[0] if source.has_own_folder and source.folders else ""
@@ -195,7 +214,7 @@ class JobSources:
             self.save(structs.replace(source, reverted_ms=clock.now_ms()), hashed_bytes=0)
 
     def forget_oldest(self, subfolder: str = "") -> None:
-        """Raises `OSError`."""
+        """Delete the oldest files beyond the limits on count and size. Raises `OSError`."""
         found = files_in(self.folder / subfolder, f"{FOLDER}/{subfolder}".rstrip("/"))
         size, paths = 0, sorted(found, key=os.path.getmtime, reverse=True)
         for count, path in enumerate(paths):
@@ -218,9 +237,10 @@ class JobSources:
     def find(
         self, *, jobs: Iterable[str] = (), paths: Iterable[str | Path] = ()
     ) -> list[JobSource]:
-        """Return the records of these jobs, .blend files and jobs' own folders, newest first.
+        """Return the records that match any of the job ids or paths, newest first.
 
-        A job to which the artist has gone back counts as submitted then.
+        A path is that of a .blend, or of a job's own output folder. If the artist has gone back
+        to a job, it counts as submitted at that time.
         """
         keys = {*jobs, *map(_short_hash, paths)}
         names = (one for one in self._names if not keys.isdisjoint(one.split(".")))

@@ -1,7 +1,7 @@
-"""Collect the files of the frames that a new job keeps; the farm completes their tasks with them.
+"""Collect the files of the frames that a new job keeps, with which the farm completes their tasks.
 
-Only this machine can tell which files of the earlier job are missing or retouched. It never
-changes them: they are stored as blobs, or in a shared folder copied to their new places.
+Only this machine can tell which files of the earlier job are missing or retouched. The old files
+are never changed. They are stored as blobs or, in a shared folder, copied to their new paths.
 """
 
 from __future__ import annotations
@@ -54,18 +54,23 @@ from flamenco_p2p.system import disk, drives
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 from flamenco_p2p.wire.json import decode
 
-_MARK_MS: Final = 1000  # a mark may move a file's time by this much
-_MOST_FOLDERS: Final = 60  # of jobs that were submitted within as many seconds
+# The farm marks a result by a checksum in its timestamp, which may shift the time by this much.
+_MARK_MS: Final = 1000
+# If a job's timestamped folder exists already, the names of this many later seconds are tried.
+_MOST_FOLDERS: Final = 60
 _TIMESTAMP: Final = "{timestamp}"
 
 
 def is_check_wanted() -> bool:
-    """Return whether frames from earlier versions are checked."""
+    """Return whether frames from earlier versions are verified by rendering some of them again."""
     return os.environ.get("FLAMENCO_P2P_CHECK_KEPT") != "0"
 
 
 class _OldFile(NamedTuple):
-    """`source`: None if only the farm has it. `blob`: None in a shared folder."""
+    """A file of an earlier job, and the path `target` that it gets in the new job.
+
+    `source` is None if only the farm has the file. `blob` is None in a shared folder.
+    """
 
     source: NeededFile | None
     blob: Blob | None
@@ -76,29 +81,33 @@ class _OldFile(NamedTuple):
 
 @dataclass(eq=False)
 class KeptFrameFiles:
-    """`job`: about to be submitted. `stored`: its copied files by place, if it has any.
+    """Finds the files of the frames that a job keeps, and adds them to the job's request.
 
-    `for_video`: frames whose old pictures have another pixel format than the one that they need.
-    `unsuited`: those of them whose pictures have turned out to be worse. `checked`: the frames that
-    are rendered and compared instead of being kept.
+    `_job` is about to be submitted. `_stored` maps the paths in its checkout to blobs, and is empty
+    in a shared folder. `_for_video` has the frames whose old pictures have another pixel format,
+    each with the format that the video needs.
+
+    After `add_to_job`, `unsuited` has the frames whose old pictures were too poor for the video.
+    `checked` has the frames that are rendered and compared instead of being kept.
     """
 
     _job: AnyJson
     _output: str
     _stored: Mapping[str, Blob]
     _context: SubmissionContext
-    _temporary: Path  # a folder that lasts as long as the submission
+    _temporary: Path  # This folder lasts as long as the submission.
     _job_id: str
     _for_video: Mapping[int, PixelFormat] = field(default_factory=dict)
     _doubts: Doubts = field(default_factory=Doubts)
     checked: list[CheckedFrame] = field(default_factory=list)
     unsuited: set[int] = field(default_factory=set)
-    _level: int = 0  # of the farm
+    # This is the version of the farm's tables, which tells what its workers can do.
+    _level: int = 0
 
     async def add_to_job(self) -> list[int]:
-        """Complete the job's `keep`; return its frames that cannot be kept.
+        """Add the old files to the job's field `keep`, and return the frames that cannot be kept.
 
-        Raises `FarmError` and `OSError`, and then the job can still render all frames.
+        Raises `FarmError` or `OSError`; the job can then still render all frames.
         """
         job, output = self._job, self._output
         self._keep = keep = decode(msgspec.json.encode(job["keep"]), Keep, "job's `keep`")
@@ -112,7 +121,7 @@ class KeptFrameFiles:
             found |= await self._restamped(of_job, origins)
         checked: list[int] = []
         if keep.proved and is_check_wanted():
-            # A render cannot be compared with a retouch, so the next frame takes its part.
+            # A render cannot be compared with a retouch, so another frame is checked instead.
             retouched = {at for at, some in found.items() if any(one.is_retouched for one in some)}
             others = [frame for frame in frames if frame not in retouched]
             checked = checked_frames(others, wanted, found.keys() - retouched, self._doubts)
@@ -136,7 +145,10 @@ class KeptFrameFiles:
         return sorted(wanted - found.keys())
 
     def _with_own_folder(self, settings: AnyJson) -> AnyJson:
-        """Name the job's folder as its type would: the kept files need their paths. Blocks."""
+        """Fill in the `{timestamp}` of the output path, as the job type would do later. Blocks.
+
+        The kept files need their final paths before the job exists.
+        """
         parts = re.split(r"([\\/])", str(settings.get(OUTPUT_PATH_SETTING, "")))
         now, name, path = clock.local_now(), self._job.get("name"), ""
         for late in range(_MOST_FOLDERS):
@@ -150,7 +162,7 @@ class KeptFrameFiles:
     async def _find(
         self, job_id: str, origins: Mapping[int, Origin], new: AnyJson
     ) -> dict[int, list[_OldFile]]:
-        """Return the files of those frames for which an earlier job has all of them."""
+        """Return an earlier job's files by new frame, omitting frames that lack a usable file."""
         keep, context = self._keep, self._context
         async with FarmClient(context.url()) as farm:
             earlier = await farm.call(routes.FETCH_FINISHED_FRAMES, job_id, fresh=True)
@@ -192,7 +204,7 @@ class KeptFrameFiles:
     def _with_earlier_retouches(
         self, found: dict[int, list[_OldFile]]
     ) -> dict[int, list[_OldFile]]:
-        """Mark the retouches that the earlier job has kept as its results. Blocks."""
+        """Flag the files that the earlier job had itself kept as retouches. Blocks."""
         blobs = (one.blob for some in found.values() for one in some if one.blob)
         known = self._context.retouches_among(blobs)
         return {
@@ -201,7 +213,11 @@ class KeptFrameFiles:
         }
 
     def _record_retouches(self, found: Mapping[int, list[_OldFile]]) -> None:
-        """A retouch stays a person's file even as a result, and gives up its name. Blocks."""
+        """Record the retouches among the kept files, before they become results. Blocks.
+
+        Delivery then still protects them as a person's files, and knows which of them already
+        lie under the name of the new result.
+        """
         files = (one for some in found.values() for one in some if one.is_retouched)
         if blobs := {one: one.blob for one in files if one.blob and self._stored}:
             in_place = {
@@ -218,14 +234,17 @@ class KeptFrameFiles:
         return path[len(with_forward_slashes(self._output).rstrip("/")) + 1 :]
 
     def _earlier_folder(self, job_id: str) -> str:
-        """Return where the earlier job has delivered its results; "" if not here. Blocks."""
+        """Return the local folder that got an earlier job's results, or "" without one. Blocks."""
         if (records := self._context.sources) is None:
             return ""
         sources = JobSources(records, self._context.digests).find(jobs=[job_id])
         return with_forward_slashes(sources[0].output).rstrip("/") if sources else ""
 
     async def _compared(self, found: dict[int, list[_OldFile]]) -> dict[int, list[_OldFile]]:
-        """Store the files that the farm copies; their digests tell which ones are retouched."""
+        """Store the old files as blobs, and flag as retouched each file whose digest has changed.
+
+        Files of a job in a shared folder have no earlier digest, and are not stored.
+        """
         upload = self._context.file_upload(Progress())
         files = (one for some in found.values() for one in some if self._stored or one.blob)
         if sources := {one.source.place: one.source for one in files if one.source}:
@@ -242,7 +261,7 @@ class KeptFrameFiles:
     async def _restamped(
         self, found: dict[int, list[_OldFile]], origins: Mapping[int, Origin]
     ) -> dict[int, list[_OldFile]]:
-        """Give pictures that had another number the metadata of their new frames."""
+        """Rewrite the metadata of pictures that move to another frame number, in copies."""
 
         def copy_all() -> dict[int, list[_OldFile]]:
             copies = {}
@@ -272,7 +291,7 @@ class KeptFrameFiles:
         return Path(blob_path(file.blob)) if file.blob and blob_path else None
 
     def _with_stamps(self, file: _OldFile, stamps: Mapping[str, str]) -> _OldFile:
-        """Return a temporary copy. Raises `ValueError` if the file cannot be read here. Blocks."""
+        """Copy a picture with new metadata. Raises `ValueError` if it is not local. Blocks."""
         if (original := self._path_of(file)) is None:
             raise ValueError("only another machine has the file")
         texts = {name.encode(): text.encode() for name, text in stamps.items()}
@@ -286,15 +305,15 @@ class KeptFrameFiles:
     def _usable(
         self, found: dict[int, list[_OldFile]], origins: Mapping[int, Origin]
     ) -> dict[int, list[_OldFile]]:
-        """Blocks."""
+        """Return only the frames of which every file can be reused. Blocks."""
 
         def is_usable(file: _OldFile, origin: Origin) -> bool:
             if file.is_retouched and origin.earlier_frame != origin.frame:
-                return False  # a retouch belongs to one frame
+                return False  # A retouch must not move to another frame number.
             if file.source is None:
                 return bool(self._stored and file.blob and all(has_each([file.blob])))
             is_taken = not (self._stored or _is_in_place(file)) and os.path.lexists(file.target)
-            # With the mark, the change is the result of another job.
+            # A changed file with the farm's mark is no retouch, but the result of another job.
             is_wrong = file.is_retouched and has_output_mark(os.fsdecode(file.source.path))
             return not (is_taken or is_wrong)
 
@@ -308,7 +327,10 @@ class KeptFrameFiles:
     def _place_in_farm(
         self, kept: Mapping[int, list[_OldFile]], compared: list[_OldFile]
     ) -> list[FrameFiles]:
-        """Add the pictures of the check to the job's files. Blocks."""
+        """List the kept files as blobs, and put the pictures for the check into the checkout.
+
+        Blocks.
+        """
         below = self._below_output
         places = {rules.place_to_compare(below(one.target)): one.blob for one in compared}
         listed = (
@@ -326,7 +348,7 @@ class KeptFrameFiles:
     def _place_in_folder(
         self, kept: Mapping[int, list[_OldFile]], compared: list[_OldFile]
     ) -> list[FrameFiles]:
-        """Copy the files within a shared folder. Blocks."""
+        """Copy the kept files, and the pictures for the check, within a shared folder. Blocks."""
         places = self._places_of_copies([Path(one.target) for one in compared]) if compared else {}
         for file in compared:
             _copy(file, places[Path(file.target)])
@@ -337,25 +359,32 @@ class KeptFrameFiles:
         ]
 
     def _places_of_copies(self, pictures: list[Path]) -> dict[Path, Path]:
-        """Older workers only look for the copies beside the new pictures. Blocks."""
+        """Choose where the old pictures go that the check compares with. Blocks.
+
+        They get a hidden folder beside the .blend if possible. Older workers only look for them
+        beside the new pictures.
+        """
         blendfile = self._job["settings"].get("blendfile")
         if blendfile and self._level >= CHECK_FOLDERS:
             folder = copies_folder(blendfile, self._job_id)
-            with suppress(OSError):  # the scene's folder may be read-only
+            with suppress(OSError):  # The scene's folder may be read-only.
                 folder.mkdir(exist_ok=True)
                 return {one: folder / place for one, place in places_of_copies(pictures).items()}
         return {one: one.with_name(rules.name_to_compare(one.name)) for one in pictures}
 
 
 def _absolute(settings: Mapping[str, Any], folder: str) -> AnyJson:
-    """Return settings with the paths of this machine."""
+    """Return the settings with the local `folder` in place of `{outputs}`."""
     root = with_forward_slashes(folder).rstrip("/")
     texts = {key: one for key, one in settings.items() if isinstance(one, str)}
     return {**settings, **{key: one.replace(OUTPUTS_REFERENCE, root) for key, one in texts.items()}}
 
 
 def _delivered_file(folder: str, made: AnyJson, result: OutputFile, target: str) -> _OldFile | None:
-    """`made`: the result as the API lists it. Return None if people have removed it. Blocks."""
+    """Locate an earlier job's result; return None if people have removed it. Blocks.
+
+    `made` is the result's entry in the API's list of outputs.
+    """
     is_away = any(map(made.get, ("in_video", "replaced", "other_version")))
     if is_away or not (folder and made.get("home")):
         return _OldFile(None, result.blob, target)
@@ -364,7 +393,10 @@ def _delivered_file(folder: str, made: AnyJson, result: OutputFile, target: str)
 
 
 def _shared_files(frame: FinishedFrame, targets: list[str]) -> list[_OldFile | None]:
-    """The farm has no digests of these, so their times and marks tell what has changed. Blocks."""
+    """Locate the files of an earlier frame in a shared folder; a missing file is None. Blocks.
+
+    The farm has no digests of such files, so their times and marks tell which are retouched.
+    """
     files: list[_OldFile | None] = []
     for path, target in zip(frame.paths, targets, strict=True):
         source, is_marked = _present(path), has_output_mark(path)
@@ -376,7 +408,7 @@ def _shared_files(frame: FinishedFrame, targets: list[str]) -> list[_OldFile | N
 
 
 def _present(path: str) -> NeededFile | None:
-    """Return a file unless it is missing or empty. Its place is only a key. Blocks."""
+    """Return a file unless it is missing or empty. Its `place` serves only as a key. Blocks."""
     try:
         file = NeededFile.of(path, rules.place_to_compare(path))
     except OSError:
@@ -389,14 +421,17 @@ def _is_in_place(file: _OldFile) -> bool:
 
 
 def _copy(file: _OldFile, target: Path) -> None:
-    """Never a link: retouching one must not change the other. Raises `OSError`. Blocks."""
+    """Copy an old file to its new path in a shared folder. Raises `OSError`. Blocks.
+
+    A hard link would not do: retouching one version's file must not change the other version's.
+    """
     assert file.source is not None  # noqa: S101 -- see `_usable`
     drives.progress(target)
     target.parent.mkdir(parents=True, exist_ok=True)
     part = partial_path(target)
     source = Path(os.fsdecode(file.source.path))
     writer = Writer.for_shared(target.parent, drives.progress)
-    part.unlink(missing_ok=True)  # after a crash, it may be a link to a file in its place
+    part.unlink(missing_ok=True)  # After a crash, this name may be a hard link to a finished file.
     copied = version_of(source)
     shutil.copyfile(source, part)
     disk.flush(part)

@@ -19,7 +19,7 @@ SCRIPT_JOB_TYPE = "run-script"
 @dataclass(frozen=True, kw_only=True)
 class NewJob:
     job_type: str = DEFAULT_JOB_TYPE
-    etag: str = ""  # of the job type
+    etag: str = ""  # This is the etag of the job type.
     name: str = ""
     settings: Mapping[str, Any] = field(default_factory=dict)
     overrides: dict[str, Any] = field(default_factory=dict)
@@ -29,16 +29,16 @@ class NewJob:
     paused: bool = False
     comment: str = ""
     owner: str = ""
-    tag: str = ""  # the id of the tag that workers need
-    saved_by: tuple[int, int] | None = None  # the Blender series that saved the .blend
+    tag: str = ""  # Only workers with the tag of this id get the job.
+    saved_by: tuple[int, int] | None = None  # This version of Blender has saved the .blend.
     same_blender_only: bool = False
-    allow_cpu: bool = False  # machines without a suitable card may render a scene set to GPU
-    holds: bool | None = None  # render a held picture once; None: `holds_by_default`
-    set: Mapping[str, Any] | None = None  # the fields of `farm.jobs.SetMember`
-    keep: Mapping[str, Any] | None = None  # the fields of `farm.kept.Keep`
+    allow_cpu: bool = False  # Machines without a suitable card may render a scene set to GPU.
+    holds: bool | None = None  # Identical frames are rendered once. None means `holds_by_default`.
+    set: Mapping[str, Any] | None = None  # This has the fields of `farm.jobs.SetMember`.
+    keep: Mapping[str, Any] | None = None  # This has the fields of `farm.kept.Keep`.
 
     def body(self, submitter: str) -> dict[str, Any]:
-        """Return the job as the API takes it. `submitter`: USER@HOST. Blocks briefly."""
+        """Return the job as the API takes it. `submitter` is USER@HOST. Blocks briefly."""
         job: dict[str, Any] = {
             "name": self.name,
             "type": self.job_type,
@@ -78,10 +78,10 @@ def default_output_root(blendfile: str | Path) -> str:
 
 
 def local_time_zone() -> str:
-    """Return the IANA name of this machine's time zone; "" selects that of the manager."""
+    """Return the IANA name of this machine's time zone, or "" to use the manager's time zone."""
     if name := os.environ.get("TZ", "").lstrip(":"):
         return name if "/" in name and not name.startswith("/") else ""
     try:
         return os.path.realpath("/etc/localtime").partition("/zoneinfo/")[2]  # noqa: TID251
-    except OSError:  # on some virtual drives of Windows
+    except OSError:  # `realpath` fails on some virtual drives of Windows.
         return ""

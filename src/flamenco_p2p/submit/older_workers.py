@@ -1,6 +1,7 @@
 """Protect people's files in a shared folder from workers that overwrite them in place.
 
-A manager does this, too, before each task. But it may be older itself, or may not see the folder.
+The manager does the same before each task. But the manager may itself be an older release, or may
+not see the folder.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from flamenco_p2p.rules.workers.careful_writers import is_careful_worker
 
 
 async def protect_from_older_workers(job: AnyJson, url: str) -> None:
-    """Copy people's files that a new job would replace, if the farm has such a worker.
+    """Back up people's files that a new job would replace, if any worker would overwrite them.
 
     Workers that are off count, as they may be back in time. Raises `FarmError`.
     """
@@ -34,6 +35,6 @@ def _files_at_risk(job: AnyJson) -> list[str]:
     kept = {one.frame for one in job["keep"].get("files", ())} if job.get("keep") else set()
     try:
         frames = listed_frames(str(settings.get("frames", "")))
-    except InvalidFrames:  # the job's type judges them
+    except InvalidFrames:  # The job type will report invalid frames.
         return []
     return overwritten_files(settings, [frame for frame in frames if frame not in kept])

@@ -1,4 +1,4 @@
-"""Write the `Origins` of a job's files."""
+"""Write the file that tells workers where a job's files came from, and which were not copied."""
 
 from __future__ import annotations
 
@@ -18,13 +18,17 @@ from flamenco_p2p.submit.blend.scan_messages import NeededFile, ScanResult
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.submissions import FOLDER
 
-# The nearest ones are listed. Of files in others, a job can only say that it does not have them.
+# Only the folders nearest to the .blend are listed. If a script misses a file in another folder,
+# the worker cannot tell whether the artist has that file.
 MAX_FOLDERS: Final = 300
 MAX_NAMES: Final = 20_000
 
 
 def origins_file(scan: ScanResult, blendfile: Path, output: str, folder: Path) -> NeededFile:
-    """`output`: the job's output folder. `folder`: the submission's, for the file. Blocks."""
+    """Write the job's `Origins` into the submission's `folder`, and return that file. Blocks.
+
+    `output` is the job's output folder.
+    """
     own = (one for one in scan.files if not one.path.startswith(bytes(folder)))
     copied = {one.place: _text(one.path) for one in own if not is_inside(one.place, FOLDER)}
     paths = {place: path for place, path in copied.items() if basename(place) != basename(path)}
@@ -36,7 +40,7 @@ def origins_file(scan: ScanResult, blendfile: Path, output: str, folder: Path) -
     searched = sorted({_text(one.folder) for one in scan.searches} & with_copies)
     folders = [blendfile.parent.as_posix(), project, *searched]
     known, left_out, room = {*copied.values()}, dict[str, list[str]](), MAX_NAMES
-    for one in folders:  # grows meanwhile
+    for one in folders:  # The loop appends to this list.
         if one in left_out or len(left_out) >= MAX_FOLDERS:
             continue
         drives.progress(one)

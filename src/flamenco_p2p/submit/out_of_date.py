@@ -1,7 +1,8 @@
-"""Compare a job's record with the present files and jobs. In doubt, a job is out of date.
+"""Find out whether a job is out of date, by comparing its record with the present files and jobs.
 
-No .blend is scanned: while the recorded ones are unchanged, they refer to the same paths. What
-scripts have read besides, workers have observed. `inventories` tell how a saved one differs.
+In doubt, a job is out of date. No .blend is scanned: as long as the recorded files are unchanged,
+they refer to the same paths. Workers have observed which other files the job's scripts read. If a
+.blend was saved again, `inventories` tells how it differs.
 """
 
 from __future__ import annotations
@@ -57,7 +58,8 @@ from flamenco_p2p.wire.shots import ShotsWanted
 from flamenco_p2p.wire.submissions import Recipe
 
 _WITHOUT_RESULT: Final = frozenset({"failed", "canceled", "deleted"})
-_SAVING_S: Final = 10.0  # results may arrive here after the end of their task or reader
+# A result may arrive on this machine this long after its task, or the job that read it, has ended.
+_SAVING_S: Final = 10.0
 _ALWAYS_HASHED_BYTES: Final = 1024**2
 _NOT_RENDERED: Final = "not rendered from this path on this machine yet"
 MISSING: Final = "results are missing"
@@ -83,21 +85,21 @@ Labels = dict[str, str]
 
 
 class Verdict(NamedTuple):
-    causes: list[str]  # none: the file is up to date
-    current: list[JobSource]  # its jobs that are
-    due: list[Labels] | None  # the combinations to render; None: all
+    causes: list[str]  # These say why the file is out of date; the list is empty if it is not.
+    current: list[JobSource]  # These jobs of the file are still up to date.
+    due: list[Labels] | None  # These combinations must be rendered; None means all of them.
 
 
 class FileChanges(NamedTuple):
     """What has changed since a job was submitted."""
 
-    others: list[str]  # what may change all pictures, besides the `scene`
+    others: list[str]  # These changes outside the .blend files may affect every picture.
     scene: SceneChanges
     sounds: list[str]
 
     @property
     def besides(self) -> list[str]:
-        """What changes results, but no picture."""
+        """The changes that affect results such as the video, but no picture."""
         return [*(f"{one} changed" for one in self.scene.besides), *self.sounds]
 
     @property
@@ -107,17 +109,20 @@ class FileChanges(NamedTuple):
 
 
 class _AwaitedResults(NamedTuple):
-    """What a job got from another one after its own submission."""
+    """The results of an awaited job, which a job has received only after its own submission."""
 
     folders: list[str]
     until_s: float
-    made: Mapping[str, Sequence[MadeFile]]  # by `path_key`, as far as the farm lists them
-    is_whole: bool  # that list
+    made: Mapping[str, Sequence[MadeFile]]  # The farm lists these results; keys are `path_key`.
+    is_whole: bool  # If this is true, `made` lists every result of the awaited job.
 
 
 @dataclass(eq=False)
 class Comparison:
-    """One comparison, of any number of jobs. Its methods raise `FarmError`."""
+    """Compares the records of jobs with the present files and with the farm.
+
+    Answers are cached, so use a new instance for each request. The methods raise `FarmError`.
+    """
 
     farm: FarmClient
     sources: JobSources
@@ -126,7 +131,10 @@ class Comparison:
     _changes: dict[tuple[str, str], FileChanges] = field(default_factory=dict)
 
     async def of_file(self, path: Path, wanted: Recipe, job_type: AvailableJobType) -> Verdict:
-        """Compare each job that a request would make with the last one that renders the same."""
+        """Decide which of the jobs that a request would make from a .blend are out of date.
+
+        Each planned job is compared with the last job that had the same settings.
+        """
         earlier = await asyncio.to_thread(self.sources.find, paths=[path])
         planned = await self._combinations(earlier, wanted)
         if planned is None:
@@ -149,7 +157,7 @@ class Comparison:
         return Verdict([*dict.fromkeys(causes)], current, due)
 
     async def outdated_scenes(self, path: Path) -> list[str]:
-        """Return the scenes whose last job is out of date, of a file that had jobs of several."""
+        """Return the scenes whose last job is out of date, if the file had jobs of several."""
         earlier = await asyncio.to_thread(self.sources.find, paths=[path])
         last = {one.job["settings"].get("scene"): one for one in reversed(earlier)}
         scenes = [name for name in last if name]
@@ -158,7 +166,7 @@ class Comparison:
     async def _combinations(
         self, earlier: Sequence[JobSource], wanted: Recipe
     ) -> list[Labels] | None:
-        """Return those of a request; None if only Blender can tell."""
+        """Return the labels of each job that a request makes; None if only Blender can tell."""
         if not (wanted.each or wanted.draft):
             return [{}]
         for source in earlier:
@@ -180,7 +188,7 @@ class Comparison:
     async def _last_job(
         self, earlier: Sequence[JobSource], differs: Callable[[JobSource], list[str]]
     ) -> JobSource | str:
-        """Return the newest fitting job that is completed or on its way, or why there is none."""
+        """Return the newest matching job that is completed or under way, or else a reason."""
         lost, other = [], []
         for source in earlier:
             if keys := differs(source):
@@ -194,7 +202,10 @@ class Comparison:
         return lost[0] if lost else _NOT_RENDERED
 
     async def same_again(self, source: JobSource) -> ShotsWanted:
-        """Return a job's request without what held for one time: pause, test, start and set."""
+        """Return the request that renders a job again from the present files.
+
+        Choices that were meant for one time only are dropped: pause, test, start time and set.
+        """
         job, recipe, wanted = source.job, source.recipe, source.wanted
         before = job.get("conditions", {})
         conditions = {key: before[key] for key in ("max_machines", "limits") if key in before}
@@ -207,7 +218,7 @@ class Comparison:
             "overrides": recipe.overrides,
             "conditions": conditions,
         }
-        if "metadata" in same:  # the file may have another engine by now
+        if "metadata" in same:  # The file may use another engine by now.
             same["metadata"] = {k: one for k, one in job["metadata"].items() if k != "engine"}
         return ShotsWanted(
             paths=(wanted.blendfile,), job=same, scene_output=recipe.scene_output, way=wanted.way,
@@ -217,12 +228,15 @@ class Comparison:
         )  # fmt: skip
 
     async def of_job(self, source: JobSource, later: JobSource | None = None) -> list[str]:
-        """Return what has changed since a job's frames were made, but for a later job's results."""
+        """Return phrases for everything that has changed since a job's frames were made.
+
+        The results of the job `later` do not count as changes.
+        """
         causes, stale = (await self.changes(source, later)).causes, await self.stale_frames(source)
         return [*causes, *([f"the kept {_named(stale)} may have changed"] if stale else [])]
 
     async def stale_frames(self, source: JobSource) -> set[int]:
-        """Return those of `JobSource.stale_frames` that the job has not rendered since."""
+        """Return the frames that a job has kept despite a change, and has not rendered since."""
         if not source.stale_frames or await self.status(source.job_id) == "deleted":
             return set()
         kept = (await self.farm.call(routes.FETCH_JOB_DETAILS, source.job_id)).kept
@@ -257,7 +271,7 @@ class Comparison:
     async def finished_frames(self, job_id: str) -> FinishedFrames:
         if job_id not in self._finished:
             found = FinishedFrames(frames=[], settings={}, lacks_blender=False)
-            with suppress_status(404, 409):  # the farm has machines with an older program
+            with suppress_status(404, 409):  # A farm with older releases cannot answer this.
                 found = await self.farm.call(routes.FETCH_FINISHED_FRAMES, job_id, fresh=True)
             self._finished[job_id] = found
         return self._finished[job_id]
@@ -265,7 +279,10 @@ class Comparison:
     async def _changed_inputs(
         self, source: JobSource, later: JobSource | None
     ) -> tuple[list[str], dict[str, str]]:
-        """Return what has become of the jobs that a job reads, and of each file."""
+        """Return the changes of a job's inputs: jobs that were rendered again, and files.
+
+        The second value maps the `path_key` of each changed file to a phrase for its change.
+        """
         causes, awaited = [], []
         for read in await asyncio.to_thread(self._read_jobs, source):
             cause = f"“{read.job.get('name')}” was rendered again"
@@ -278,16 +295,17 @@ class Comparison:
                     causes.append(cause)
             newer = await self.newer(read, only_completed=True)
             if newer and newer.job_id == source.job_id:
-                continue  # as when a frame of its earlier version was open in Blender
+                continue  # A job can read its own earlier version, if a frame was open in Blender.
             if newer and await self._ended_s(newer) > source.scanned_ms / 1000:
                 causes.append(f"{cause} into a new folder" if newer.has_own_folder else cause)
         reads = []
-        with suppress_status(404):  # the job is deleted, or the farm's program is older
+        with suppress_status(404):  # The job may be deleted, or the farm may run an older release.
             reads = (await self.farm.call(routes.FETCH_JOB_READS, source.job_id)).reads
         compare = partial(self._changed_files, source, awaited, later, reads)
         changed = await drives.run(source.wanted.blendfile, compare, step_s=math.inf)
         if changed and source.output:
-            with suppress_status(404):  # its own results, such as a video in a copied folder
+            # The job's own results, such as a video in a copied folder, are no changed inputs.
+            with suppress_status(404):
                 async for made in self.farm.job_outputs(source.job_id):
                     changed.pop(path_key(f"{source.output}/{made['path']}"), None)
         return causes, changed
@@ -302,12 +320,12 @@ class Comparison:
         return _AwaitedResults(_result_folders(read), await self._ended_s(source), made, is_whole)
 
     async def jobs_of_numbered_files(self, blendfile: str) -> list[JobSource]:
-        """Return the jobs of a file and of those beside it with another number, newest first."""
+        """Return the jobs of a .blend and of siblings such as `shot_v02.blend`, newest first."""
         paths = await drives.run(blendfile, _numbered_files, Path(blendfile))
         return await asyncio.to_thread(self.sources.find, paths=[blendfile, *paths])
 
     async def versions_of(self, source: JobSource) -> list[JobSource]:
-        """Return the jobs of a job's file, and those of its shot's other files, newest first."""
+        """Return the jobs of the same .blend, or of another file of that shot, newest first."""
         blendfile, shot = source.wanted.blendfile, await self.shot(source.job_id)
         return [
             one
@@ -321,7 +339,7 @@ class Comparison:
         return (job.summary.shot or job.name) if job else ""
 
     async def newer(self, source: JobSource, *, only_completed: bool = False) -> JobSource | None:
-        """Return the last job that renders the same as this one, if it is another one."""
+        """Return the newest later job with the same scene and settings; None if there is none."""
         for one in await self.versions_of(source):
             if one.job_id == source.job_id:
                 break
@@ -339,7 +357,10 @@ class Comparison:
         return "canceled" if job.status == "cancel-requested" else job.status
 
     async def title(self, job_id: str) -> str:
-        """Return a job's name and version. The only one of its name is v1 beside a new version."""
+        """Return a job's name with its version.
+
+        A job without a number is called v1, because it is mentioned beside a new version.
+        """
         job = await self._job(job_id)
         if job is None:
             return "a deleted job"
@@ -356,7 +377,10 @@ class Comparison:
         return datetime.fromisoformat(job.ended).timestamp() if job and job.ended else math.inf
 
     async def _oldest_result_s(self, source: JobSource) -> float:
-        """A frame that is rendered again moves a job's end, but renews none of the others."""
+        """Return when the oldest of a job's current results was made; infinity while it runs.
+
+        The job's end would not do: re-rendering one frame moves the end, but renews no other frame.
+        """
         if (ended_s := await self._ended_s(source)) == math.inf:
             return ended_s
         made = [as_record(one, MadeFile) async for one in self.farm.job_outputs(source.job_id)]
@@ -364,7 +388,7 @@ class Comparison:
         return min(newest.values(), default=ended_s)
 
     async def changed_overrides(self, source: JobSource) -> list[str]:
-        """Return the names of those that were changed after the job's submission."""
+        """Return the names of the overrides that were edited after the job's submission."""
         job = await self._job(source.job_id)
         return [] if job is None else differing_keys(job.overrides, source.overrides)
 
@@ -373,13 +397,14 @@ class Comparison:
             return ""
         if keys := await self.changed_overrides(source):
             return f"settings differ ({join_names(keys, 3)})"
-        if job.overrides.keys() != source.overrides.keys():  # by one that changes no picture
+        # Only an override that affects no picture was added or removed.
+        if job.overrides.keys() != source.overrides.keys():
             return ""
         details = await self.farm.call(routes.FETCH_JOB_DETAILS, job.id)
         return "frames were rendered with other overrides" if details.earlier_results else ""
 
     async def other_frames(self, source: JobSource, earlier: Sequence[JobSource]) -> list[str]:
-        """Return why a job's frames may not be those that it was submitted for."""
+        """Return reasons why a job's frames may not show what was submitted, or may be lost."""
         if cause := await self.other_overrides(source) or await self.replaced(source, earlier):
             return [cause]
         shared = () if source.output else (await self.finished_frames(source.job_id)).frames
@@ -391,7 +416,7 @@ class Comparison:
         return await self._skipped_frames(source, earlier[earlier.index(source) + 1 :])
 
     async def replaced(self, source: JobSource, earlier: Sequence[JobSource]) -> str:
-        """Say whether another of a file's jobs has saved different frames in a job's place."""
+        """Return a phrase if another job has saved different frames over this job's, or else ""."""
         at, ended_s = earlier.index(source), await self._ended_s(source)
         for index, later in enumerate(() if source.has_own_folder else earlier):
             if path_key(later.output_path) != path_key(source.output_path):
@@ -404,7 +429,8 @@ class Comparison:
             has = "has" if await self.status(later.job_id) == "completed" else "may have"
             if later.overrides != source.overrides:
                 return f"a job with other settings {has} replaced the frames"
-            if await self.of_job(later):  # also a canceled one, before its change was undone
+            # A canceled job counts, too: it may have saved frames of a change that was undone.
+            if await self.of_job(later):
                 return f"a job with other files {has} replaced the frames"
         return ""
 
@@ -413,7 +439,7 @@ class Comparison:
         ended_ns = await self._ended_s(source) * 1e9
 
         def was_saved(file: FileVersion) -> bool:
-            for path in (file.path, file.path + b"1"):  # Blender's backup keeps its time
+            for path in (file.path, file.path + b"1"):  # Blender's `.blend1` backup keeps its time.
                 with suppress(OSError):
                     if file.mtime_ns < present_version(path).mtime_ns < ended_ns:
                         return True
@@ -423,7 +449,7 @@ class Comparison:
         return await drives.run(source.wanted.blendfile, any, map(was_saved, files))
 
     async def of_skipped_frames(self, source: JobSource) -> list[str]:
-        """Return why frames that a job has left as they were do not fit its files."""
+        """Return reasons why the existing frames that a job has skipped are out of date."""
         earlier = await asyncio.to_thread(self.sources.find, paths=[source.wanted.blendfile])
         older = [one for one in earlier if one.scanned_ms < source.scanned_ms]
         return await self._skipped_frames(source, older)
@@ -431,15 +457,16 @@ class Comparison:
     async def _skipped_frames(self, source: JobSource, older: Sequence[JobSource]) -> list[str]:
         is_completed = await self.status(source.job_id) == "completed"
         for one in older if source.job["settings"].get("skipped_frames") else ():
-            if path_key(one.output_path) == path_key(source.output_path):  # it has rendered those
+            # The last job with the same output path has rendered the skipped frames.
+            if path_key(one.output_path) == path_key(source.output_path):
                 found = await self.of_job(one, source) or await self.other_frames(one, older)
-                # This job fills these gaps.
+                # The newer job replaces or adds frames itself, so these causes do not count.
                 filled = {REPLACED} if is_completed else {REPLACED, MISSING, _SKIPPED_MISSING}
                 return [cause for cause in found if cause not in filled]
         return []
 
     async def _lost_results(self, source: JobSource) -> str:
-        """Say what has become of a completed job's results; "": they are there, or on their way."""
+        """Return a phrase if results of a completed job are missing or replaced, or else ""."""
         folder = source.output or Path(source.output_path).parent
         if await drives.run(folder, _lacks_skipped_frames, source.job["settings"]):
             return _SKIPPED_MISSING
@@ -454,7 +481,7 @@ class Comparison:
             for path, one in newest.items()
             if not (is_frame_of_video(path) or is_inside(f"{source.output}/{path}", tests))
         ]
-        if not any(map(is_frame_of_video, newest)):  # else the video is no preview
+        if not any(map(is_frame_of_video, newest)):  # Otherwise the video is the job's main result.
             kept = [one for one in kept if one.frame is not UNSET] or kept
         if await drives.run(folder, _lost_files, source.output, kept):
             return MISSING
@@ -478,13 +505,14 @@ class Comparison:
         later: JobSource | None,
         reads: Sequence[Read],
     ) -> dict[str, str]:
-        """Return a cause for each, by `path_key`. Blocks."""
+        """Map the `path_key` of each changed, missing or new file to a phrase. Blocks."""
         changes = {os.fsdecode(one[0].path): self._change(source, *one) for one in source.files}
         folders = _result_folders(source)
         makers = (one.job["settings"] for one in (source, later) if one)
         own = {path_key(path) for settings in makers for path in fixed_outputs(settings)}
         for path, search in new_files((file.path for file, _ in source.files), source.searches):
-            # A sequence in the job's output folder may be another job's, unlike "all files".
+            # A search for all files also finds the job's own results, which are no changes. A
+            # particular sequence in the output folder does count, as another job may have made it.
             takes_all = search.kind == "below" or search.pattern.endswith(b".*")
             is_result = takes_all and any(is_inside(path, one) for one in folders)
             if not is_result:
@@ -498,7 +526,8 @@ class Comparison:
         }
         causes = {}
         for path, change in sorted(one for one in changes.items() if one[1]):
-            if path_key(path) in own:  # such as a frame that is open in the scene's Image Editor
+            # A job's own results are no inputs, even if one is open in an Image Editor.
+            if path_key(path) in own:
                 continue
             with suppress(OSError):
                 if any(self._was_received(path, one) for one in awaited):
@@ -508,7 +537,10 @@ class Comparison:
         return causes
 
     def _was_received(self, path: str, awaited: _AwaitedResults) -> bool:
-        """Return whether a file is what an awaited job has made in time. Raises `OSError`."""
+        """Return whether a file is a result that the job has received from an awaited job.
+
+        Raises `OSError`.
+        """
         now = present_version(os.fsencode(path))
         saved_s = now.mtime_ns / 1e9
         if (versions := awaited.made.get(path_key(path))) is None:
@@ -547,9 +579,10 @@ def _named(frames: Collection[int]) -> str:
 def _differences(
     job_type: str, wanted: Recipe, source: JobSource, defaults: Mapping[str, Any]
 ) -> list[str]:
-    """Name what an earlier job does in another way.
+    """Name the settings in which an earlier job differs from a request.
 
-    A request without an output accepts the scene's own, which the add-on uses.
+    A request that names no output also accepts a job that saved at the scene's own output path,
+    as jobs from the add-on do.
     """
     if job_type != source.job["type"]:
         return ["job type"]
@@ -577,29 +610,33 @@ def differing_settings(one: JobSource, other: JobSource) -> set[str]:
 
 
 def _comparable(value: object) -> object:
-    """Return the same for all empty values, and for all spellings of a path of Windows."""
+    """Normalise a setting, so that all empty values, and all spellings of a Windows path, match."""
     if isinstance(value, str) and is_windows_path(value):
         return ntpath.normcase(value)
     return value or None
 
 
 def differing_keys(one: Mapping[str, Any], other: Mapping[str, Any]) -> list[str]:
-    one, other = msgspec.json.decode(msgspec.json.encode([one, other]))  # tuples become lists
+    # The trip through JSON turns tuples into lists, so that both compare equal.
+    one, other = msgspec.json.decode(msgspec.json.encode([one, other]))
     return sorted(key for key in {*one, *other} - _SAME_PICTURES if one.get(key) != other.get(key))
 
 
 def _waits_for_all(source: JobSource) -> bool:
-    """A job that waits frame by frame may end before the other one; then only the files tell."""
+    """Return whether a job waits for whole jobs, rather than frame by frame.
+
+    A job that waits frame by frame may end before the awaited job, so their times prove nothing.
+    """
     return not any(one.get("by_frame") for one in source.job["conditions"]["after"])
 
 
 def _result_folders(source: JobSource) -> list[str]:
-    """A job may save beside its .blend, where other files are no results."""
+    """Return a job's result folders, except any that contains its .blend and thus other files."""
     return [one for one in source.folders if not is_inside(source.wanted.blendfile, one)]
 
 
 def fixed_outputs(settings: Mapping[str, Any]) -> list[str]:
-    """Return the paths of a job's results, unless it gets a new folder."""
+    """Return the paths of a job's results; the list is empty if each job gets a new folder."""
     path, frames = settings.get(OUTPUT_PATH_SETTING), settings.get("frames")
     if not (path and frames) or "{timestamp}" in path:
         return []
@@ -608,7 +645,7 @@ def fixed_outputs(settings: Mapping[str, Any]) -> list[str]:
 
 
 def _lost_files(folder: str, made: Sequence[MadeFile]) -> list[MadeFile]:
-    """Return those that are gone, or have become empty, as after a failed copy. Blocks."""
+    """Return the delivered results that are gone, or empty as after a failed copy. Blocks."""
     files = {f"{folder}/{one.saved_as or one.path}": one for one in made if one.home}
     lost = []
     for path, file in drives.each(files.items()):
@@ -617,13 +654,13 @@ def _lost_files(folder: str, made: Sequence[MadeFile]) -> list[MadeFile]:
                 lost.append(file)
         except (FileNotFoundError, NotADirectoryError):
             lost.append(file)
-        except OSError:  # it may be there, but locked or unreadable
+        except OSError:  # A locked or unreadable file may still be there.
             continue
     return lost
 
 
 def _lacks_skipped_frames(settings: Mapping[str, Any]) -> bool:
-    """Frames that a job has left out may be empty placeholders, or deleted since. Blocks."""
+    """Return whether a frame that a job skipped is deleted, or an empty placeholder. Blocks."""
     if not (skipped := settings.get("skipped_frames")):
         return False
     found = set()
@@ -635,7 +672,11 @@ def _lacks_skipped_frames(settings: Mapping[str, Any]) -> bool:
 
 
 def _missing_in_shared_folder(source: JobSource) -> list[str]:
-    """The farm has no list of these results, and a job type may choose other names. Blocks."""
+    """Return the expected results that a job's shared folder lacks. Blocks.
+
+    The farm has no list of such results, and a job type may choose other names. So if none of the
+    expected names exists, any file in the folder is accepted.
+    """
     settings = dict(source.job["settings"])
     if source.has_own_folder:
         settings[OUTPUT_PATH_SETTING] = f"{source.folders[0]}/{Path(source.output_path).name}"

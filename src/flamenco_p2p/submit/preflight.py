@@ -1,4 +1,4 @@
-"""Check a .blend, its files and its output folder. A submission takes the same steps."""
+"""Check a .blend, its files and its output folder before a submission, which repeats the steps."""
 
 from __future__ import annotations
 
@@ -132,11 +132,11 @@ async def complete_scan(
 ) -> None:  # fmt: skip
     """Add to a scan the problems of the output folder, and what the artist's Blender brings."""
     if output and (problem := await drives.run(output, output_folder_problem, output)):
-        # It blocks the job only if this machine delivers the results.
+        # The problem blocks the job only if this machine itself must write the results there.
         scan.problems.append(msgspec.structs.replace(problem, blocks=copies_files))
     if not copies_files:
         scan.problems += profile_problems(profile, copies_files=False)
-        if paths_differ:  # only copies get their edits
+        if paths_differ:  # Absolute paths are rewritten only in copies, never in a shared folder.
             unedited = (os.fsdecode(file.path) for file in scan.files if file.edits)
             scan.problems += (
                 problems.problem(warnings.ABSOLUTE_PATHS, one, "scene") for one in unedited
@@ -185,4 +185,5 @@ def _test_write(folder: Path, subfolder: Path) -> None:
             file.write(_TEST_DATA)
             flush_open(file.fileno())
     finally:
-        delete_tree(test_folder, ignore_errors=True, has_other_record=True)  # it was made above
+        # The folder needs no mark of ownership, as this function has just made it.
+        delete_tree(test_folder, ignore_errors=True, has_other_record=True)

@@ -1,4 +1,4 @@
-"""Problems with a job's files and scenes: their notices, and the released fields of the API."""
+"""Turn notices about a job's files and scenes into the `Problem` records of the API."""
 
 from __future__ import annotations
 
@@ -11,13 +11,16 @@ from flamenco_p2p.rules.jobs.scene_warnings import is_solved
 from flamenco_p2p.wire.submissions import Problem
 
 MISSING_FILES: Final = frozenset({"missing", "unreadable", "unsaved"})
-"""The kinds of problems with which Blender renders a scene all the same."""
+"""The kinds of problems about absent files. Blender renders a scene despite them."""
 
 
 def problem(
     code: str, path: str = "", used_by: str = "job", *, blocks: bool = False, **values: Value
 ) -> Problem:
-    """`blocks`: also if its code does not always do so."""
+    """Return the problem with this notice code.
+
+    With `blocks`, the problem needs the artist's consent even if its code normally does not.
+    """
     given = {"path": path, "used_by": used_by, "uses": f"{used_by} uses", **values}
     return problem_of(Notice(code, given), blocks=blocks)
 
@@ -34,7 +37,8 @@ def problem_of(notice: Notice, *, blocks: bool = False) -> Problem:
         used_by=texts.get("used_by", ""),
         sentence=shown.details,
         remedy=shown.remedy,
-        found_at="" if library else texts.get("there", ""),  # the add-on would change the open file
+        # With `found_at`, the add-on would fix the path in the open file instead of the library.
+        found_at="" if library else texts.get("there", ""),
         library=library,
         notice=notice,
     )
@@ -46,7 +50,7 @@ def changed(one: Problem, code: str = "", **values: Value) -> Problem:
 
 
 def with_users(one: Problem, users: Sequence[str]) -> Problem:
-    """Return a problem of an image, with the materials that use it instead of its own name."""
+    """Reword a problem of an image, so that it names the materials that use the image."""
     first, *others = users
     if len(others) > 1:
         return changed(one, uses=f"{first} and {len(others)} others use")
@@ -54,7 +58,7 @@ def with_users(one: Problem, users: Sequence[str]) -> Problem:
 
 
 def is_lasting(one: Problem) -> bool:
-    """Return whether frames may be wrong if the job is submitted nevertheless."""
+    """Return whether a problem may make frames wrong if the job is submitted despite it."""
     return one.blocks or KINDS[one.notice.code][1] >= Weight.LASTS
 
 

@@ -1,4 +1,4 @@
-"""Finds the files of the artist's Blender that a job brings along: add-ons, a colour configuration.
+"""Find the add-ons and the colour configuration that a job takes along from the artist's Blender.
 
 Nothing else leaves the artist's machine: no preferences, and no add-on without consent.
 """
@@ -34,7 +34,7 @@ _FIRST_WITH_PROJECTS: Final = (5, 3)
 class ProfileFiles(Struct):
     files: list[NeededFile] = field(default_factory=list)
     problems: list[wire.Problem] = field(default_factory=list)
-    platform: str = ""  # the only one on which the add-ons run
+    platform: str = ""  # If the add-ons have compiled code, they run only on this platform.
 
 
 def brings_addons(profile: wire.BlenderProfile) -> bool:
@@ -49,7 +49,7 @@ def is_solved_by_addons(problem: wire.Problem, profile: wire.BlenderProfile) -> 
 
 
 def profile_problems(profile: wire.BlenderProfile, *, copies_files: bool) -> list[wire.Problem]:
-    """Return which add-ons machines need to have already."""
+    """Return a problem for each add-on that is not copied, and that workers must have already."""
     code = warnings.ADDON if copies_files else warnings.ADDON_TO_INSTALL
     return [
         problems.problem(
@@ -62,7 +62,10 @@ def profile_problems(profile: wire.BlenderProfile, *, copies_files: bool) -> lis
 
 
 def with_project_colours(profile: wire.BlenderProfile, blendfile: Path) -> wire.BlenderProfile:
-    """Name the project's configuration, as the paths in its copy may not hold elsewhere. Blocks."""
+    """Add the colour configuration of the Blender project to a profile that has none. Blocks.
+
+    The copy of the project's settings does not suffice, as its paths may be wrong elsewhere.
+    """
     colours = "" if profile.colours else project_colours(project_of(str(blendfile)))
     if colours and check_blend_file(blendfile)[1] >= _FIRST_WITH_PROJECTS:
         return structs.replace(profile, colours=colours)
@@ -70,7 +73,7 @@ def with_project_colours(profile: wire.BlenderProfile, blendfile: Path) -> wire.
 
 
 def colour_sources(profile: wire.BlenderProfile) -> list[NeededFile]:
-    """Return the files of a colour configuration, of which a job gets at most a copy. Blocks."""
+    """Return the original files of a colour configuration, to notice their changes. Blocks."""
     if not profile.colours or profile.colours.startswith(_BUILT_IN):
         return []
     path = Path(profile.colours)
@@ -82,7 +85,10 @@ def colour_sources(profile: wire.BlenderProfile) -> list[NeededFile]:
 
 
 def profile_files(profile: wire.BlenderProfile, folder: Path) -> ProfileFiles:
-    """Return what a job with copied files brings along. `folder`: for temporary files. Blocks."""
+    """Return the files of the add-ons and colour configuration that a job takes along. Blocks.
+
+    Generated files are written into `folder`.
+    """
     found = ProfileFiles(problems=profile_problems(profile, copies_files=True))
     addons = [addon for addon in profile.addons if addon.copy]
     for addon in addons:
@@ -128,7 +134,7 @@ def _add_colours(found: ProfileFiles, config: str, folder: Path) -> str:
         return config
     path, place = Path(config), wire.COLOURS
     try:
-        if path.suffix.lower() == _ARCHIVE:  # it contains its tables
+        if path.suffix.lower() == _ARCHIVE:  # An archive contains its lookup tables.
             place = str(Path(wire.COLOURS).with_suffix(_ARCHIVE).as_posix())
             _add(found, {place: path})
             return place

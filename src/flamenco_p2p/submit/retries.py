@@ -1,4 +1,4 @@
-"""Repeats the requests of a submission while the farm cannot answer them."""
+"""Repeat the requests of a submission while the farm cannot answer them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Prepares a job that saves where its scene says for machines that get copies of its files.
+"""Prepare a job that saves at its scene's own output path, for workers that get copied files.
 
 The settings come from `in_blender/submission/scene_output`.
 """
@@ -21,14 +21,16 @@ from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.scan_messages import NeededFile, ScanResult
 from flamenco_p2p.system import drives
 
-MAX_SKIPPED_BYTES: Final = 500_000_000  # each machine waits for them before its first frame
-_FOLDER: Final = "skipped-frames"  # in the checkout
+# Skipped frames are copied only up to this size, as each machine waits for them before it renders.
+MAX_SKIPPED_BYTES: Final = 500_000_000
+_FOLDER: Final = "skipped-frames"  # The skipped frames go into this folder of the checkout.
 
 
 def add_scene_output(scan: ScanResult, settings: Mapping[str, Any]) -> dict[str, Any]:
-    """Add to a scan the skipped frames that the job's video shows; return the settings to change.
+    """Add to a scan the existing frames that a job skips, but needs for its preview video. Blocks.
 
-    Also adds what will not be as in Blender. Blocks.
+    Also adds a problem for each result that will differ from a render in Blender. Returns the
+    job's settings that must change.
     """
     places = parse_qsl(str(settings.get("node_folders") or ""), keep_blank_values=True)
     scan.problems += [

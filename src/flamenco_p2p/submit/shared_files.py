@@ -11,7 +11,7 @@ from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 
 
 def shared_files(blendfile: str, scan: ScanResult) -> list[OpenedFile]:
-    """Return the .blend and its libraries as they were scanned."""
+    """Return the name, size and time of the .blend and its libraries, as they were scanned."""
     scanned = {one.path: one for one in scan.files}
     files = []
     for path in map(Path, (blendfile, *scan.libraries)):

@@ -1,7 +1,7 @@
 """Submit files that no Blender has open: for the add-on's file chooser, and for *Render again*.
 
-A child process (`library/shots_child`) does what the command does, as a client of this node. So
-all of them follow the same rules, and an idle node does not load the library.
+A child process (`library/shots_child`) does what the command `submit` does, as a client of this
+node. So add-on, page and command follow the same rules, and an idle node does not load the library.
 """
 
 from __future__ import annotations
@@ -25,13 +25,14 @@ class ShotsOrder(Struct, frozen=True, kw_only=True):
     id: str
     data_dir: bytes
     wanted: ShotsWanted
-    # To render a job again: its combination, and its scene, as the file may open with another now.
+    # To render a job again, `only` has the labels of its combination, and `scene` names its scene.
+    # The scene is needed because the file may open with another scene by now.
     only: list[dict[str, str]] | None = None
     scene: str = ""
 
 
 class ShotsRun:
-    """One child process. `changed` is set when `view` changes."""
+    """Runs one order in a child process. `view` has its progress, and `changed` signals news."""
 
     def __init__(self, order: ShotsOrder, group: asyncio.TaskGroup) -> None:
         self.view = ShotsSubmission(id=order.id)
@@ -53,9 +54,10 @@ class ShotsRun:
                     self.view = msgspec.json.decode(line, type=ShotsSubmission)
                     self.changed.set()
             finally:
-                child.stdin.close()  # it ends its Blenders, and aborts the present submission
+                child.stdin.close()  # The child then ends its Blenders and aborts its submission.
                 try:
-                    with suppress(TimeoutError):  # it would replace the cancellation
+                    # A timeout must not replace a pending cancellation.
+                    with suppress(TimeoutError):
                         await asyncio.wait_for(child.wait(), _STOP_S)
                 finally:
                     if child.returncode is None:

@@ -1,6 +1,7 @@
 """Submit one .blend: scan it, store its files, and create the job.
 
-`submissions` runs it in a node, the terminal on other machines. An `UploadTarget` stores the files.
+In a node, `submissions` runs this. On a machine without a node, the command runs it directly. An
+`UploadTarget` stores the files.
 """
 
 from __future__ import annotations
@@ -83,12 +84,12 @@ T = TypeVar("T")
 
 @dataclass(eq=False)
 class SubmissionRun:
-    """One submission. `changed` is set when its state or its notice changes."""
+    """Carries one .blend from the request to the job. `changed` signals a new state or notice."""
 
     _request: wire.SubmissionWanted
-    key: str  # a UUID that stays the same when the submission is tried again
+    key: str  # This UUID stays the same when the submission is tried again.
     _context: SubmissionContext
-    _preparation: asyncio.Task[EarlyScan | None] | None = None  # runs `prepare`
+    _preparation: asyncio.Task[EarlyScan | None] | None = None  # This task runs `prepare`.
 
     def __post_init__(self) -> None:
         self.changed = asyncio.Event()
@@ -96,7 +97,8 @@ class SubmissionRun:
             id=self.key, state="looking", way="peer", why="", files_total=0, files_done=0,
             bytes_total=0, bytes_done=0, bytes_per_s=0, problems=(),
         )  # fmt: skip
-        self._blender: tuple[int, int] | None = None  # the version to start early
+        # This version of Blender is started before the job exists; None for a paused job.
+        self._blender: tuple[int, int] | None = None
         self._scan_result = ScanResult()
         self._folder = self._context.folder
         self._progress = Progress()
@@ -142,7 +144,7 @@ class SubmissionRun:
         except asyncio.CancelledError:
             self._set_state("aborted")
             raise
-        except Exception as error:  # an unexpected file must not stop the node
+        except Exception as error:  # An unexpected file must not stop the node.
             if not isinstance(error, FarmError):
                 log.exception("submitting “%s” failed", self._request.blendfile)
                 error = unexpected("The submission failed", error)
@@ -152,7 +154,7 @@ class SubmissionRun:
             await self._record(job_sources.HASHED_LATER_BYTES if self._context.outlasts else 0)
 
     async def _record(self, hashed_bytes: int) -> None:
-        """Keep what the job was made from. Without that, it only counts as out of date."""
+        """Record what the job was made from. If that fails, it merely counts as out of date."""
         if self._source is None or self._context.sources is None:
             return
         sources = job_sources.JobSources(self._context.sources, self._context.digests)
@@ -165,7 +167,8 @@ class SubmissionRun:
                 self._keys = None
             if self.is_over:
                 source = self._source
-                self._source = None  # the node remembers many submissions
+                # Free the large values, since the node remembers many submissions.
+                self._source = None
                 self._stored, self._for_video, self._raw_passes = {}, {}, {}
                 self._lacking_raw_passes = frozenset()
                 self._doubts = Doubts()
@@ -179,7 +182,7 @@ class SubmissionRun:
             log.warning("cannot record the files of “%s”: %s", self._request.blendfile, error)
 
     def _set_state(self, state: wire.State, notice: str = "", **more: object) -> None:
-        if self.state != "aborted":  # that is final, although the job may have yet to be deleted
+        if self.state != "aborted":  # An abort is final, even if the job has yet to be deleted.
             self._view = structs.replace(self._view, state=state, notice=notice or UNSET, **more)
             self.changed.set()
 
@@ -200,7 +203,8 @@ class SubmissionRun:
         choice = preflight.choose_mode(path, shared, self._request)
         self._set_state("looking", way=choice.mode, why=choice.reason, is_usual_way=choice.is_usual)
         async with temporary_folder(self._context.folder) as self._folder:
-            with self._context.target.keep_incoming():  # until the job exists, nothing else does
+            # Until the job exists, nothing else protects its blobs from cleanup.
+            with self._context.target.keep_incoming():
                 if choice.mode == "shared":
                     await self._scan(path, job, shared)
                     if self._scan_result.saves_passes and is_combination(job):
@@ -231,7 +235,11 @@ class SubmissionRun:
         self._set_state(self.state, changes=found.changes)
 
     async def _separate_passes(self, settings: AnyJson) -> None:
-        """Only our workers give the passes of a combination their own folder, if they are told."""
+        """Keep the jobs of a set from overwriting each other's passes in a shared folder.
+
+        Only this program's workers give the passes of each job their own folder, and only if the
+        job type has `output_rules`. Otherwise the job's files are copied, or the artist is warned.
+        """
         async with FarmClient(self._context.url()) as farm:
             listed = await self._retry(lambda: farm.call(routes.FETCH_WORKERS))
         others = [one.name for one in listed.workers if not one.version.startswith("flamenco-p2p")]
@@ -247,9 +255,9 @@ class SubmissionRun:
             )
 
     async def _keep_frames(self, job: AnyJson) -> list[CheckedFrame]:
-        """Add the files of kept frames to the job; return the frames of their check.
+        """Add the files of kept frames to the job, and return the frames that will check them.
 
-        The job renders the frames that cannot be kept, and says why.
+        Frames that cannot be kept are rendered, and a problem says why.
         """
         job_id = format_id(job_id_for(parse_id(self.key) or b""))
         files = KeptFrameFiles(
@@ -276,7 +284,7 @@ class SubmissionRun:
         return files.checked
 
     def _finish_again(self, job: AnyJson) -> set[int]:
-        """Name the raw passes of the frames that are neither kept nor their check; return these."""
+        """Tell the job which due frames can be made from raw passes, and return those frames."""
         changes = self._view.changes
         due = listed_frames(changes.frames) if changes else ()
         frames = {frame: self._raw_passes[frame] for frame in due if frame in self._raw_passes}
@@ -309,7 +317,8 @@ class SubmissionRun:
             await self._retry(lambda: protect_from_older_workers(job, self._context.url()))
         scan, need = self._scan_result, self._scan_result.device
         if isinstance(name := job["settings"].get("format"), str) and name in IMAGE_FORMATS:
-            need = join_device_needs(need, DeviceNeed(features=(name,)))  # to save the frames
+            # The worker's Blender must be able to save frames in this format.
+            need = join_device_needs(need, DeviceNeed(features=(name,)))
         need = with_overridden_engine(need, overrides_of(job))
         job["device"] = msgspec.to_builtins(need) | job.get("device", {})
         scan.problems = problems.for_job_type(scan.problems, job.get("type"))
@@ -348,8 +357,8 @@ class SubmissionRun:
     def cancel(self) -> bool:
         """Cancel the submission; return whether it can be stopped at once.
 
-        While the request is being sent, it is unknown whether the farm has the job. So it is
-        completed with the job paused, and then the job is deleted.
+        While the request is being sent, it is unknown whether the farm has the job. So the request
+        is completed with the job paused, and then the job is deleted.
         """
         if self.state != "submitting":
             return True
@@ -369,8 +378,9 @@ class SubmissionRun:
         more += awaited_settings(job["settings"], awaited, self._output)
         scene = _rendered_scene(job["settings"])
         if job.get("type") == SCRIPT_JOB_TYPE:
-            scene = None  # it needs no camera
-            if script := job["settings"].get("script"):  # also if it is in the output folder
+            scene = None  # A script needs no camera, so no scene is checked.
+            # The script is needed even if it lies in the output folder.
+            if script := job["settings"].get("script"):
                 more.append(str(script))
         preparation, self._preparation = self._preparation, None
         early = None if preparation is None else await preparation
@@ -387,7 +397,8 @@ class SubmissionRun:
         )  # fmt: skip
         scan = await scan_for_job(job, run, early.result if early and fits else None)
         if not awaited_ids(job):
-            refuse_missing_overrides(scan.problems)  # before anybody is offered to go on anyway
+            # This comes first, as the artist must not be offered to submit such a job anyway.
+            refuse_missing_overrides(scan.problems)
         self._scan_result = scan
         if wait_for_whole_jobs(job, scan.other_frames, is_shared=shared is not None):
             scan.problems.append(problems.problem(warnings.AWAITS_ALL))
@@ -444,7 +455,7 @@ class SubmissionRun:
 
 
 def _endless_pauses() -> Iterable[float]:
-    return chain((0.5, 1.0, 2.0), repeat(4.0))  # the artist can cancel at any time
+    return chain((0.5, 1.0, 2.0), repeat(4.0))  # The artist can cancel at any time.
 
 
 def _read_job(request: wire.SubmissionWanted) -> AnyJson:
@@ -458,7 +469,7 @@ def _read_job(request: wire.SubmissionWanted) -> AnyJson:
 
 
 def _rendered_scene(settings: Mapping[str, Any]) -> str | None:
-    """Return the scene that a job renders; "": the file's current scene; None: no scene."""
+    """Return the name of a job's scene, "" for the active scene, or None if it renders no scene."""
     if not settings.keys() & {"frames", "frame", "render_output_path"}:
         return None
     scene = settings.get("scene")
@@ -473,7 +484,7 @@ def _may_be_input(value: str, blendfile: Path, output: str) -> bool:
 
 
 def expected_job(job: Mapping[str, Any], device: DeviceNeed, size_bytes: int) -> ExpectedJob:
-    """Return what a job asks of machines, to choose those that get its files early.
+    """Return what a job needs from machines, to choose the machines that get its files early.
 
     A job that begins paused, or that the farm will refuse, is expected to have no tasks.
     """
@@ -504,16 +515,19 @@ def _count_tasks(settings: Mapping[str, Any]) -> int | None:
 
 
 class EarlyScan(Struct, frozen=True):
-    """The result of a scan for the scene with which the file opens; `shared`: see `scan_blend`."""
+    """A scan that was made before the request arrived, of the scene with which the file opens.
+
+    `shared` is the argument that `scan_blend` was given.
+    """
 
     shared: Sequence[str] | None
     result: ScanResult
 
     def fits(self, more: Sequence[str], shared: Sequence[str] | None, scene: str | None) -> bool:
-        """Return whether `scan_blend` would return the same now. Blocks."""
+        """Return whether a new scan with these arguments would have the same result. Blocks."""
         return (
             not more
-            and not self.result.problems  # they may be solved by now
+            and not self.result.problems  # The artist may have solved the problems since.
             and shared == self.shared
             and scene in ("", self.result.scene)
             and all(map(is_unchanged, self.result.files))
@@ -534,10 +548,11 @@ async def prepare(request: wire.ExpectedSubmission, context: SubmissionContext) 
         choice = transfer_mode.choose_transfer_mode(path.as_posix(), shared, request.way)
         folders = shared if choice.mode == "shared" else None
         result = await scan_blend(path, context.folder, shared=folders)
-        await context.start_blender(saved_by, result.device)  # it may take another one
+        # The devices that the scene needs may call for another Blender.
+        await context.start_blender(saved_by, result.device)
         return EarlyScan(folders, result)
     except FarmError:
         return None
-    except Exception:  # an unexpected file must not stop the node
+    except Exception:  # An unexpected file must not stop the node.
         log.exception("preparing the submission of “%s” failed", request.blendfile)
         return None

@@ -1,6 +1,6 @@
-"""All submissions of this node.
+"""Run and track the submissions of this node.
 
-They are forgotten when the node restarts. If a client then repeats its request with the same key,
+A restart forgets all submissions. If a client then repeats its request with the same key,
 the submission continues: stored files stay stored, and the farm makes no second job for a key.
 """
 
@@ -33,23 +33,24 @@ UPDATE_EVERY_S: Final = 0.25
 class _Entry:
     run: SubmissionRun
     task: asyncio.Task[None]
-    last_sent: wire.Submission | None = None  # to the client
+    last_sent: wire.Submission | None = None  # The client was last told this state.
     last_sent_s: float = -math.inf
 
 
 class Submissions:
-    """Runs submissions. `run` must be running."""
+    """Starts and tracks submissions. It accepts them only while its method `run` is running."""
 
     def __init__(self, context: SubmissionContext) -> None:
         self.context = context
         self._entries: dict[str, _Entry] = {}
         self._shots: dict[str, ShotsRun] = {}
-        self._reading = asyncio.Lock()  # the waiting Blender opens one file at a time
+        self._reading = asyncio.Lock()  # The waiting Blender opens one file at a time.
         self._group: asyncio.TaskGroup | None = None
-        self._prepared: tuple[str, asyncio.Task[EarlyScan | None]] | None = None  # the newest
+        # Only the newest preparation is kept, together with the path of its .blend.
+        self._prepared: tuple[str, asyncio.Task[EarlyScan | None]] | None = None
 
     async def run(self) -> None:
-        """Run all submissions; cancel them when this is cancelled."""
+        """Host the tasks of all submissions. Cancelling this call cancels them, too."""
         async with asyncio.TaskGroup() as self._group:
             try:
                 await asyncio.Event().wait()
@@ -81,7 +82,10 @@ class Submissions:
         return self._shots[key]
 
     def _accept(self, under_way: int) -> asyncio.TaskGroup:
-        """Return the group for one more submission. Raises `TemporarilyUnavailable`."""
+        """Return the task group if another submission may start, or raise an error that says why.
+
+        The error is `TemporarilyUnavailable`.
+        """
         if self._group is None:
             raise TemporarilyUnavailable(
                 "This node is shutting down.", remedy="Try again when it is running."
@@ -137,7 +141,7 @@ class Submissions:
     async def wait_for_change(
         self, key: str, wait_s: float, gone: Callable[[], bool]
     ) -> wire.Submission:
-        """Wait until a submission differs from its last sent state; return it.
+        """Wait until a submission differs from what its client was last told; return its state.
 
         Returns at most four times a second. Raises `Unknown`.
         """

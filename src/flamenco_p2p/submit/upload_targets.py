@@ -28,7 +28,7 @@ from flamenco_p2p.wire.files.uploads import to_blobs
 
 T = TypeVar("T")
 
-CANCEL_CHECK_S: Final = 0.5  # how soon a cancelled upload is noticed
+CANCEL_CHECK_S: Final = 0.5  # A cancelled upload is noticed within this time.
 
 
 class DiskSpace(Protocol):
@@ -45,9 +45,9 @@ class DiskSpace(Protocol):
 
 
 class UploadTarget(DiskSpace, Protocol):
-    """A blob store. These methods block, and are called from several threads."""
+    """A store for a job's files. The methods below block, and are called from several threads."""
 
-    node: str  # the id of its node
+    node: str  # This is the id of the node that has the store.
 
     def has_each(self, blobs: Sequence[Blob]) -> Sequence[bool]:
         """Return for each blob whether it is stored, and will be kept for a while."""
@@ -59,7 +59,7 @@ class UploadTarget(DiskSpace, Protocol):
         """
 
     def put_manifest(self, files: Iterable[ManifestFile]) -> Blob:
-        """Store a list of files."""
+        """Store the manifest that lists a job's files, and return its blob."""
 
 
 class LocalUploadTarget:
@@ -71,7 +71,7 @@ class LocalUploadTarget:
         self.make_room = disk_space.make_room
 
     def has_each(self, blobs: Sequence[Blob]) -> Sequence[bool]:
-        """Return for each blob whether it exists here, and mark those that do as used."""
+        """Return for each blob whether it exists here, and mark the existing blobs as used."""
         return [self._blobs.touch_intact(blob) for blob in blobs]
 
     def put_file(self, path: str, on_progress: Callable[[int], None]) -> Blob:
@@ -82,7 +82,7 @@ class LocalUploadTarget:
 
 
 class RemoteUploadTarget:
-    """The blobs of another node; `node`: its id, known after the first request.
+    """Stores a job's files on another node, whose id is in `node` after the first request.
 
     Create it on the event loop, for one job. Each file is read twice, as its digest has to be known
     before the upload. The node makes room for the files that it requests.
@@ -95,7 +95,7 @@ class RemoteUploadTarget:
         self._loop = asyncio.get_running_loop()
 
     def keep_incoming(self) -> AbstractContextManager[None]:
-        """Do nothing: each request tells the node since when to keep files."""
+        """Do nothing, as each request tells the node how long this upload has been running."""
         return nullcontext()
 
     async def spare_bytes(self) -> int:

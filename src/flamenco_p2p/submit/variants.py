@@ -26,52 +26,60 @@ from flamenco_p2p.in_blender.submission.stored_variants import (
     parse_variants,
 )
 
-DRAFT = "Draft"  # every file has this variant; one of its own with this name replaces it
+# Every file has this variant. A variant of this name in the file replaces the built-in one.
+DRAFT = "Draft"
 ALL = "all"
-ONE_FOLDER = "one_folder"  # a setting of stills
+ONE_FOLDER = "one_folder"  # With this setting, the single images of a set share one folder.
 AXES = ("scene", "camera", "view_layer", "variant")
 MAX_COMBINATIONS = 200
 
-_MANY_IMAGES = 8  # they keep the machines busy, so sharing each one would only cost time
+# This many images keep all machines busy, so splitting each image among them would only cost time.
+_MANY_IMAGES = 8
 _MAX_FOLDER_CHARS = 60
 _NOT_IN_FOLDERS = r'(?i)[\x00-\x1f<>:"/\\|?*#%{}]|^[. ]|[. ]$|^(?=(con|prn|aux|nul|com\d|lpt\d)\b)'
-_OTHER_STAMPS = ("date", "time", "render_time", "camera", "scene", "filename")  # on by default
+# Blender burns these stamps in by default, but a draft shows only the frame number.
+_OTHER_STAMPS = ("date", "time", "render_time", "camera", "scene", "filename")
 _DRAFT_OVERRIDES = {
     "engine": "workbench",
-    "samples": 4,  # if another override chooses the engine
-    "render.use_compositing": False,  # Workbench has no passes
+    "samples": 4,  # This only matters if another override chooses the engine.
+    "render.use_compositing": False,  # Workbench renders no passes for the compositor.
     "render.use_overwrite": True,
     "render.use_stamp": True,
     "render.use_stamp_frame": True,
     **{f"render.use_stamp_{name}": False for name in _OTHER_STAMPS},
 }
-# From such frames, the job makes its video whatever their size.
+# A draft saves PNG frames, because the job can make its video from those at any size.
 _DRAFT_SETTINGS = {
     "format": "PNG", "image_file_extension": ".png", "shown_file": "", "in_one_piece": True,
 }  # fmt: skip
 Each = Mapping[str, Sequence[Any]]
-"""By one of `AXES`, a list of names, or `ALL` instead of the list; by an override, its values."""
+"""The choices of a set. An axis in `AXES` maps to a list of names, or to `ALL`. Any other key is
+the name of an override, and maps to the values to render."""
 
 
 @dataclass(frozen=True)
 class Combination:
-    """One job of a set. Evaluate its settings with `folder_name(the set's name)` as `jobname`."""
+    """One job of a set: a choice of scene, camera, view layer and variant.
 
-    labels: dict[str, str] = field(default_factory=dict)  # by axis
+    To evaluate its settings, use `folder_name` of the set's name as `jobname`.
+    """
+
+    labels: dict[str, str] = field(default_factory=dict)  # The keys are names from `AXES`.
     overrides: dict[str, Any] = field(default_factory=dict)
-    settings: dict[str, Any] = field(default_factory=dict)  # its job type may lack some
-    folder: str = ""  # for `in_subfolder`; it differs from all others of the set, on every system
+    settings: dict[str, Any] = field(default_factory=dict)  # The job type may lack some of these.
+    folder: str = ""  # The job saves into this subfolder, unique within the set on every system.
     warning: str = ""
-    submitted: datetime | None = None  # local; the same for the whole set
+    submitted: datetime | None = None  # This local time is the same for all jobs of the set.
 
     def job_name(self, set_name: str) -> str:
         return " · ".join((set_name, *self.labels.values()))
 
 
 def combinations(contents: Contents, each: Each, *, draft: bool = False) -> list[Combination]:
-    """Return all combinations. `draft`: each of them as a draft. Raises `BadChoice`.
+    """Return one combination for each job that the choices in `each` make. Raises `BadChoice`.
 
-    Each scene is combined with those of the named cameras and view layers that it has.
+    A scene is combined only with the chosen cameras and view layers that it has. With `draft`,
+    every combination is rendered as a draft.
     """
     names = _chosen("scene", each.get("scene", [contents["scene"]]), contents["scenes"])
     scenes = {name: contents["scenes"][name] for name in names}
@@ -89,20 +97,20 @@ def combinations(contents: Contents, each: Each, *, draft: bool = False) -> list
 
 
 def narrowed(each: Each, wanted: Sequence[Mapping[str, str]]) -> Each:
-    """Return the choices without the names that none of these labels needs."""
+    """Reduce the choices of a set to the names that the `wanted` combinations need."""
     needed = {**each}
     for axis in each.keys() & AXES:
         labels = [one[axis] for one in wanted if axis in one]
         if axis != "variant":
             needed[axis] = labels
-        elif each[axis] != ALL:  # its label may name values and the draft, too
+        elif each[axis] != ALL:  # A variant's label may also list override values and the draft.
             names = f", {', '.join(labels)}, ".lower()
             needed[axis] = [one for one in each[axis] if f", {one.lower()}, " in names]
     return needed
 
 
 def check_count(count: int, error: Callable[..., Exception]) -> None:
-    """Raise the caller's kind of `error` if these are too many combinations."""
+    """Raise `error` if a set would have more than `MAX_COMBINATIONS` jobs."""
     if count > MAX_COMBINATIONS:
         remedy = f"Submit at most {MAX_COMBINATIONS} at once."
         raise error(f"These are {count:,} combinations.", remedy=remedy)
@@ -121,7 +129,7 @@ def _chosen(noun: str, wanted: Sequence[str], known: Collection[str]) -> list[st
 def _axes(
     name: str, scene: SceneContents, each: Each, variants: Variants, *, draft: bool
 ) -> Iterator[list[Combination]]:
-    """Yield the choices on each axis. The overrides of later ones win."""
+    """Yield a list of choices for each axis. Where overrides conflict, the later axis wins."""
 
     def own(axis: str, known: Collection[str], every: Sequence[str]) -> list[str]:
         wanted = every if each[axis] == ALL else each[axis]
@@ -143,7 +151,7 @@ def _axes(
         yield [_view_layer(one, scene) for one in own("view_layer", scene["view_layers"], used)]
     for key, values in each.items():
         if key not in AXES:
-            # A vector is a list once it has been JSON, and must keep its label.
+            # JSON turns a vector into a list. As a tuple, the vector keeps the same label.
             typed = (tuple(one) if isinstance(one, list) else one for one in values)
             yield [_value(key, one) for one in dict.fromkeys(typed)]
 
@@ -172,7 +180,8 @@ def _draft(of: Combination, variants: Variants, scene: SceneContents) -> Combina
 
 def _view_layer(name: str, scene: SceneContents) -> Combination:
     overrides: dict[str, Any] = {"view_layers": name}
-    if "," in name or name != name.strip():  # that override would read a list
+    # The override `view_layers` would split or trim this name.
+    if "," in name or name != name.strip():
         overrides = {f"view_layers[{one!r}].use": one == name for one in scene["view_layers"]}
     warning = ""
     if set(scene["composed_layers"]) - {name}:
@@ -192,7 +201,7 @@ def _value(override: str, value: Any) -> Combination:
 def _joined(parts: Sequence[Combination]) -> Combination:
     names = {axis: [one.labels[axis] for one in parts if axis in one.labels] for axis in AXES}
     overrides = {key: value for one in parts for key, value in one.overrides.items()}
-    if names["camera"]:  # first, as paths such as camera.data.lens lead through it
+    if names["camera"]:  # The camera is set first, as paths like camera.data.lens lead through it.
         overrides.pop("scene.camera", None)
         overrides = {"camera": ""} | overrides
     return Combination(
@@ -205,12 +214,12 @@ def _joined(parts: Sequence[Combination]) -> Combination:
 
 
 def folder_name(name: str) -> str:
-    """Return a name without the signs that have a meaning in paths, for a system or for Blender."""
+    """Replace the characters that a system or Blender treats specially in a folder's name."""
     return re.sub(_NOT_IN_FOLDERS, "_", name[:_MAX_FOLDER_CHARS]) or "_"
 
 
 def distinct_folders(names: Sequence[str]) -> list[str]:
-    """Return a folder for each name. They differ even on disks that ignore case."""
+    """Return a different folder name for each name, even on disks that ignore case."""
     folders: dict[str, str] = {}
     for name in map(folder_name, names):
         folder, number = name, 1
@@ -224,20 +233,23 @@ def distinct_folders(names: Sequence[str]) -> list[str]:
 def download_folders(
     labels: Sequence[Mapping[str, str]], settings: Sequence[Mapping[str, Any]]
 ) -> list[str]:
-    """Return a folder for each job of a set; "" if their results are in different ones anyway."""
+    """Return a download subfolder for each job of a set; all "" if their results cannot clash."""
     paths = [str(one.get("render_output_path", "")) for one in settings]
     if all(one.get(ONE_FOLDER) for one in settings):
         own = {path.casefold() for path in paths}
     else:
         own = {path.rpartition("/")[0].casefold() for path in paths} - {""}
-    # Different files may have the same folder for their passes.
+    # Jobs of different .blend files may use the same folder for their passes.
     if len(own) == len(paths) and not any("file" in one for one in labels):
         return [""] * len(paths)
     return distinct_folders([" ".join(one.values()) or "job" for one in labels])
 
 
 def placed(settings: Mapping[str, Any], one: Combination) -> dict[str, Any]:
-    """Return a job's evaluated settings with its own folder, or with its own name in the set's."""
+    """Change a job's settings so that its results do not clash with other jobs of its set.
+
+    The job gets its own subfolder. With `ONE_FOLDER`, its image gets its own name instead.
+    """
     changed = in_subfolder(settings, one.folder)
     if settings.get(ONE_FOLDER) and one.submitted:
         time = f"{one.submitted:%Y-%m-%d_%H%M%S}"
@@ -249,7 +261,8 @@ def placed(settings: Mapping[str, Any], one: Combination) -> dict[str, Any]:
 def in_subfolder(settings: Mapping[str, Any], folder: str) -> dict[str, Any]:
     """Return all settings of a job, changed so that it saves every file in a folder of this name.
 
-    `settings`: evaluated, and with those of the scene's own output if the job saves there.
+    `settings` must be evaluated already. If the job saves at the scene's own output path, they must
+    include the settings for that.
     """
     changed = dict(settings)
     video = settings.get("video_folder") or ""
@@ -261,7 +274,8 @@ def in_subfolder(settings: Mapping[str, Any], folder: str) -> dict[str, Any]:
         # `camera` is the workers' name for the subfolder of File Output nodes and scripts.
         rules = dict(parse_qsl(settings["output_rules"])) | {"camera": folder}
         if "root" in rules:
-            rules["fixed"] = "set"  # a script would give the frames of all jobs the same path
+            # Otherwise a script that sets the output path would give all jobs the same path.
+            rules["fixed"] = "set"
         if "template" in rules:
             rules["template"] = _inserted(folder, rules["template"])
         changed["output_rules"] = urlencode(rules)
@@ -278,9 +292,13 @@ def in_subfolder(settings: Mapping[str, Any], folder: str) -> dict[str, Any]:
 
 
 def _inserted(folder: str, path: str, parents: Sequence[str] = ()) -> str:
-    """Put a folder into a path: below one of `parents`, or else above its time or its last name."""
+    """Insert a folder into a path.
+
+    It goes below the longest of `parents` that contains the path. Without such a parent, it goes
+    above the name with `{timestamp}`, or else above the last name.
+    """
     ends = [len(one) for one in parents if one and path.startswith((f"{one}/", f"{one}\\"))]
-    if "." in parents:  # the start of a relative path
+    if "." in parents:  # The parent "." is the start of a relative path.
         ends.append(-1)
     start = path.partition("{timestamp}")[0]
     at = max(ends or (start.rfind("/"), start.rfind("\\")))

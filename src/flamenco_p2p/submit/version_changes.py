@@ -1,6 +1,7 @@
-"""Say in one line how a job differs from the version of its shot before it.
+"""Say in one line how a job differs from the previous version of its shot.
 
-Both are compared by their records, so the answer does not depend on the present files, and is kept.
+The two jobs are compared by their records. So the answer does not depend on the present files, and
+can be cached.
 """
 
 from __future__ import annotations
@@ -41,7 +42,10 @@ _COLOURS: Final = {
 
 
 async def changes_in(comparison: Comparison, source: JobSource) -> str:
-    """Return a line such as "Cube changed"; "" for a first version. Raises `FarmError`."""
+    """Describe a job's changes since the previous version, as in "Cube changed".
+
+    Returns "" for a first version. Raises `FarmError`.
+    """
     sources = comparison.sources
     if (before := await _version_before(comparison, source)) is None:
         return ""
@@ -82,7 +86,7 @@ async def _causes(sources: JobSources, old: JobSource, new: JobSource) -> list[s
 
 
 def _parts(changes: SceneChanges, old: JobSource, new: JobSource) -> list[str]:
-    """Name the colour management instead of the whole scene, whose setting it is."""
+    """Name what changed in a scene. A changed colour setting is named instead of the scene."""
     colours = [_COLOURS[key] for key in differing_keys(_view(old), _view(new)) if key in _COLOURS]
     label = codes.label(f"SC{new.job['settings'].get('scene')}")
     named = (one for one in changes.named if not (colours and one == f"the {label}"))
@@ -90,7 +94,7 @@ def _parts(changes: SceneChanges, old: JobSource, new: JobSource) -> list[str]:
 
 
 def _view(source: JobSource) -> dict[str, object]:
-    """Other job types may have another setting of this name."""
+    """Return a job's colour settings. Another job type may use `view_settings` for other data."""
     try:
         return msgspec.json.decode(str(source.job["settings"].get("view_settings")), type=dict)
     except msgspec.MsgspecError:
@@ -98,9 +102,9 @@ def _view(source: JobSource) -> dict[str, object]:
 
 
 def _changed_files(old: JobSource, new: JobSource) -> set[bytes]:
-    """Return the paths of the files that both jobs have, with other content."""
+    """Return the paths of the files that both jobs use, and whose content differs."""
     before = {file.path: (file, sha) for file, sha in old.files}
-    if "" in old.blends and "" in new.blends:  # the .blend may have another name now
+    if "" in old.blends and "" in new.blends:  # The .blend may have another name now.
         before[new.blends[""][0].path] = old.blends[""]
 
     def differs(file: FileVersion, sha: str) -> bool:
@@ -111,7 +115,10 @@ def _changed_files(old: JobSource, new: JobSource) -> set[bytes]:
 
 
 def _changes_of_request(old: JobSource, new: JobSource, *, is_scene_changed: bool) -> Iterator[str]:
-    """Most settings follow the scene, so they are only named if that is the same."""
+    """Yield phrases for changed frames, overrides, settings and add-ons.
+
+    Most settings are read from the scene, so they are named only if the scene is unchanged.
+    """
     if old.frames != new.frames and new.frames:
         yield f"frames {join_names(format_frames(new.frames).split(','))}"
     settings = (
@@ -127,6 +134,6 @@ def _name(path: bytes) -> str:
 
 
 def _keep(path: Path, causes: list[str]) -> None:
-    with suppress(OSError):  # then it is compared again
+    with suppress(OSError):  # If saving fails, the jobs are simply compared again.
         path.parent.mkdir(parents=True, exist_ok=True)
         write_quickly(path, msgspec.json.encode(causes))

@@ -1,1 +1,1 @@
-"""Prove from their inventories which frames two versions of a .blend have in common."""
+"""Prove which frames two versions of a .blend have in common, from the files' inventories."""

@@ -17,19 +17,24 @@ from flamenco_p2p.rules.changes.curves import ALWAYS, Span, constant, differing_
 from flamenco_p2p.rules.changes.inventories import Block, Curve, Inventory
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 
-MAIN: Final = ""  # the key of the .blend itself; those of libraries are the same in both versions
+# A version maps a key to the inventory of each of its files. This is the key of the main .blend.
+# A library has the same key in both versions.
+MAIN: Final = ""
 Version = Mapping[str, Inventory]
-_Place = tuple[str, str]  # the keys of a file, and of a block in it
+_Place = tuple[str, str]  # A place is the key of a file and the key of a data-block in that file.
 _DATA: Final = ("AR", "CA", "CU", "CV", "GP", "KE", "LA", "LT", "MB", "ME", "PT", "SK", "VO")
 _ENGINES: Final = ("cycles", "eevee", "workbench")
 
 
 class Changes(NamedTuple):
-    """`frames`: those that are not proved to be the same. `obstacle`: why that is all of them.
+    """The result of comparing two versions of a shot.
 
-    `named`: what differs, apart from things that do not matter for pictures. `besides`: differences
-    that leave all pictures as they are, but not the job's other results, such as its video.
-    `hears`: pictures may depend on sound files.
+    `frames` lists the frames that are not proved to be the same. If a limit of the proof makes all
+    frames count as changed, `obstacle` names that limit.
+
+    `named` lists the differences that matter for pictures. `besides` lists the differences that
+    change no picture, but do change other results of the job, such as its video. `hears` is true
+    if the pictures may depend on sound files.
     """
 
     frames: list[int]
@@ -48,9 +53,10 @@ def compare(
     overrides: Mapping[str, object] | None = None,
     addons: Sequence[str] = (),
 ) -> Changes:
-    """`scene`: "" for the one that each version opens with.
+    """Return which of `frames` may look different in the new version, and what has changed.
 
-    `overrides`, and `addons` by their titles: those of both jobs.
+    An empty `scene` means the scene with which each version opens. Both jobs must have the same
+    `overrides`, and the same `addons`, which are given by their titles.
     """
     frames = sorted(frames)
     before, after = (_Shot(one, scene, overrides or {}) for one in (old, new))
@@ -94,7 +100,8 @@ def _differences(
         shot = after if other else before
         if not (one and other) or after.is_edited(place, one, other):
             spans.append(ALWAYS)
-            if (one and other) or place[1].startswith("OB"):  # else its user has changed, too
+            # Other added or removed data-blocks are not named: the block that uses them is.
+            if (one and other) or place[1].startswith("OB"):
                 named.append(Notice(codes.DATA_BLOCK, {"what": shot.label(place)}))
         elif moved := _moved(one, other, before.version[place[0]], after.version[place[0]]):
             spans += moved
@@ -135,7 +142,7 @@ def _moved(one: Block, other: Block, old: Inventory, new: Inventory) -> list[Spa
 
 
 def _within(frames: Sequence[int], spans: Iterable[Span], reach: float) -> list[int]:
-    """Return the frames, of sorted ones, whose pictures look into any span."""
+    """Return the frames that lie within `reach` frames of any span. `frames` must be sorted."""
     steps = [0] * (len(frames) + 1)
     for start, end in spans:
         steps[bisect_right(frames, start - reach)] += 1
@@ -152,7 +159,10 @@ def _animation(name: str, frames: Sequence[int]) -> Notice:
 
 
 class _Shot:
-    """What a job renders of one version. `blocks`: all that its pictures may depend on."""
+    """The part of one version that a job renders.
+
+    `blocks` holds every data-block on which the pictures may depend.
+    """
 
     def __init__(self, version: Version, scene: str, overrides: Mapping[str, object]) -> None:
         self.version, self._overrides = version, overrides
@@ -160,7 +170,8 @@ class _Shot:
         self._linkable: dict[str, list[_Place]] = defaultdict(list)
         for file in version.keys() - {MAIN}:
             for key, block in version[file].blocks.items():
-                if not block.is_linked:  # by its name alone: too many do no harm
+                # Links are matched by name alone. An extra match can only add changed frames.
+                if not block.is_linked:
                     self._linkable[block.name].append((file, key))
         main = version[MAIN]
         self.scene = f"SC{scene}" if scene else main.open_scene
@@ -178,7 +189,7 @@ class _Shot:
             if inventories.REACHING.search(name) and value is not False:
                 shutter = value if isinstance(value, (int, float)) else math.inf
                 self.reach = max(self.reach, 1, shutter, *(s.shutter for s in scenes.values()))
-        # Drivers read other scenes as these were saved.
+        # Drivers read other scenes in their saved state, so their range and current frame count.
         others = {
             place: (one.frames, one.current_frame, self.blocks[place].overwritten)
             for place, one in scenes.items()
@@ -208,7 +219,7 @@ class _Shot:
     def _used(self, keys: Iterable[str], *, silent: bool) -> dict[_Place, Block]:
         found: dict[_Place, Block] = {}
         waiting = [(MAIN, key) for key in keys]
-        for place in waiting:  # grows meanwhile
+        for place in waiting:  # The loop appends to this list.
             block = self.version[place[0]].blocks[place[1]]
             is_only_heard = place[1].startswith("SK") and not (block.limits or block.is_linked)
             if place not in found and not (silent and is_only_heard):
@@ -238,7 +249,8 @@ class _Shot:
                 yield Notice(codes.READS_ALL, {"what": f"the override {name}"})
 
     def is_edited(self, place: _Place, old: Block, new: Block) -> bool:
-        # A library override starts from the stored values, and may play other animation.
+        # A library override starts from the library's stored values, and may play other animation.
+        # So those values count even where the library's own keyframes replace them.
         is_copied = place[0] != MAIN and self._has_overrides
         return (
             old.digest != new.digest
@@ -248,7 +260,7 @@ class _Shot:
         )
 
     def title(self, place: _Place) -> str:
-        """People know lights and meshes by the names of their objects."""
+        """Return a data-block's name for people, who know a light or mesh by its object's name."""
         user = self._users.get(place)
         is_data = place[1][:2] in _DATA and user and user[1][:2] in ("OB", "ME", "CU", "LT")
         return self.title(user) if user and is_data else self.blocks[place].name[2:]

@@ -10,10 +10,11 @@ from typing import Final
 
 from flamenco_p2p.rules.changes.inventories import KEY, Curve
 
-Span = tuple[float, float]  # without its ends
+Span = tuple[float, float]  # A span of time is an open interval: it excludes both ends.
 ALWAYS: Final[Span] = (-math.inf, math.inf)
 _CONSTANT, _LINEAR, _BEZIER = range(3)
-_NEAR: Final = 0.01  # Blender takes a key's value for times that are even nearer to it
+# Blender treats a time that is very near to a keyframe as that keyframe. This margin is wider.
+_NEAR: Final = 0.01
 
 
 def constant(value: float) -> Curve:
@@ -39,7 +40,11 @@ def differing_spans(one: Curve | None, other: Curve | None) -> Iterator[Span]:
 
 
 class _Shape:
-    """Describes each part of a curve: by its value if it is flat, else by all that defines it."""
+    """Describes the parts of an F-curve, so that parts with equal descriptions have equal values.
+
+    A flat part is described by its value. Any other part is described by its keyframes, handles
+    and interpolation.
+    """
 
     def __init__(self, curve: Curve) -> None:
         self._keys: list[tuple[float, ...]] = [*KEY.iter_unpack(curve.keys)]
@@ -69,7 +74,7 @@ class _Shape:
         return left[3] if len({*points[1::2]}) == 1 else points
 
     def _beyond(self, keys: list[tuple[float, ...]], handle: int) -> object:
-        """`keys`: the outermost one, and its neighbour."""
+        """Describe the curve outside its keyframes, given the outermost two, the outer first."""
         end = keys[0]
         if not self._extrapolates or end[6] == _CONSTANT:
             return end[3]

@@ -1,4 +1,4 @@
-"""What is kept of a .blend to compare it with a later version."""
+"""The inventory of a .blend: the digests and F-curves that are kept to compare later versions."""
 
 from __future__ import annotations
 
@@ -10,10 +10,12 @@ from msgspec import Struct
 
 from flamenco_p2p.farm.notices import Notice
 
-FORMAT: Final = 6  # raise it whenever the same file gets another inventory
-FIRST_BLENDER, LAST_BLENDER = 500, 503  # whose fields have been judged
+FORMAT: Final = 6  # Raise this number whenever a change gives the same .blend another inventory.
+# The proof has been checked against the fields of these versions of Blender (503 is 5.3).
+FIRST_BLENDER, LAST_BLENDER = 500, 503
 KEY: Final = struct.Struct("<6f2B3f")
-"""Time and value of the left handle, key and right handle; the interpolation and its settings."""
+"""A packed keyframe: time and value of its left handle, point and right handle, followed by its
+interpolation and the settings of that interpolation."""
 
 RELIED_ON: Final = re.compile(
     r"\b(animation_data|actions|texts|particles?|rigidbody_world|ik_solver|chain_count|parent|mode|"
@@ -21,20 +23,23 @@ RELIED_ON: Final = re.compile(
     r"use_freestyle|denoiser|attribute_(name|type)|timeline_markers|\w*texspace\w*|dimensions|"
     r"matrix_\w+|use_pixel_jitter)\b"
 )
-"""Properties from which the proof concludes something, so keys and overrides must not set them."""
+"""Matches properties whose stored values the proof relies on. The proof fails if a keyframe or an
+override sets such a property."""
 REACHING: Final = re.compile(r"motion_blur|use_pass_vector|denoising_store_")
 _QUOTED: Final = re.compile(r"""(["'])(?:\\.|(?!\1).)*\1""")
 
 
 def without_names(path: str) -> str:
-    """Return the path of a property without the texts that people have chosen."""
+    """Return the path of a property without its quoted names, such as those of bones or nodes."""
     return _QUOTED.sub("", path)
 
 
 class Curve(Struct, frozen=True, array_like=True):
-    """An F-curve. `rest`: a digest of all else that it evaluates; empty if it has only keys.
+    """An F-curve, in a form that can be compared without evaluating it.
 
-    `is_local`: its value at a time depends on no keys but those before and after that time.
+    `keys` holds the packed keyframes. `rest` is a digest of everything else that affects the
+    curve's values, such as modifiers; it is empty for a curve of plain keyframes. `is_local` is
+    true if the value at any time depends only on the two keyframes around that time.
     """
 
     keys: bytes
@@ -44,26 +49,33 @@ class Curve(Struct, frozen=True, array_like=True):
 
 
 class Block(Struct, frozen=True, array_like=True):
-    """A data-block. `digest`: of all that may matter, apart from `values` and `actions`.
+    """The summary of one data-block in an inventory.
 
-    `uses`: the keys of other blocks. `values`: stored ones, by their properties' paths.
-    `actions`: the indexes of those that it plays as they are. `limits`: what restricts the proof.
+    `digest` covers everything that may affect a picture, except `values` and `actions`. `uses`
+    has the keys of the data-blocks that this block points to. `values` maps the paths of some
+    properties, such as the location, to their stored values. `actions` has the indexes, in
+    `Inventory.actions`, of the actions that the block plays unmodified. `limits` lists the
+    features of the block that restrict the proof.
     """
 
-    name: str  # with the two letters of its type, such as OBCube
+    name: str  # The name begins with two letters for the type, as in OBCube.
     digest: bytes = b""
     uses: tuple[str, ...] = ()
     values: dict[str, float] = {}
     actions: tuple[int, ...] = ()
     limits: tuple[Notice, ...] = ()
-    overwritten: bytes = b""  # the stored values that its animation replaces
-    active_textures: tuple[int, ...] = ()  # the nodes that Workbench shows
+    overwritten: bytes = b""  # These are the stored values that the block's animation replaces.
+    active_textures: tuple[int, ...] = ()  # Workbench shows the texture nodes with these ids.
     is_override: bool = False
-    is_linked: bool = False  # it only stands for a block of a library
+    is_linked: bool = False  # A linked block is only a placeholder for a block in a library.
 
 
 class Scene(Struct, frozen=True):
-    """What a scene has besides its block. `reach`: how many frames a picture looks around."""
+    """The settings of a scene that are compared apart from the digest of its data-block.
+
+    `reach` says how many frames before and after its own time a picture depends on, for example
+    through motion blur.
+    """
 
     frames: tuple[int, int, int]
     current_frame: int
@@ -75,7 +87,11 @@ class Scene(Struct, frozen=True):
 
 
 class Inventory(Struct, frozen=True):
-    """`content`: a digest of the whole file. `limit`: what restricts the proof for all of it."""
+    """Everything that is kept of one .blend to compare it with another version.
+
+    `content` is a digest of the whole file. `limit` names a feature that restricts the proof for
+    the whole file, such as a registered script.
+    """
 
     format: int
     content: bytes
@@ -86,4 +102,4 @@ class Inventory(Struct, frozen=True):
     scenes: dict[str, Scene] = {}
     actions: list[dict[str, Curve]] = []
     limit: Notice | None = None
-    variants: str = ""  # the key of the text that has them
+    variants: str = ""  # This is the key of the text block in which the add-on stores variants.

@@ -1,1 +1,1 @@
-"""Rules for files: names, places, replicas."""
+"""Pure rules for the files of jobs: their names, their places in folders, and their replicas."""

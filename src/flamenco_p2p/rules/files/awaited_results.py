@@ -1,6 +1,6 @@
-"""Decide which results of the jobs that a job waits for become files of its checkout.
+"""Decide which results of earlier jobs are added to the checkout of a job that waits for them.
 
-A scene may read files that another job has yet to deliver. Its checkout then lists them in the file
+A scene may read files that another job has yet to deliver. The checkout then lists these files in
 `LIST_PLACE`, and each machine adds them before a task starts.
 """
 
@@ -30,15 +30,15 @@ OUTPUT_SETTINGS: Final = (OUTPUT_PATH_SETTING, OUTPUT_ROOT_SETTING, "video_folde
 
 
 class AwaitedJob(Struct, frozen=True, kw_only=True):
-    """A job that delivers its results to this machine."""
+    """A job that a new job waits for, and that delivers its results to this machine."""
 
     id: str
     name: str
-    root: bytes  # its output folder, with slashes
-    # Where in `root` it saves; none: unknown. They include their subfolders, except "", as `root`
-    # itself may be a whole project.
+    root: bytes  # This is the job's output folder, written with forward slashes.
+    # The job saves into these folders below `root`; the tuple is empty if they are unknown. Each
+    # folder includes its subfolders. Only "" does not, as `root` itself may be a whole project.
     folders: tuple[str, ...]
-    is_delivered: bool = False  # its results are there, unless somebody has changed or moved them
+    is_delivered: bool = False  # All results have arrived, though people may have moved them since.
 
     @property
     def path(self) -> str:
@@ -48,7 +48,7 @@ class AwaitedJob(Struct, frozen=True, kw_only=True):
         return self.among_results(folder) is not None
 
     def among_results(self, folder: str) -> str | None:
-        """Return a folder of this machine as its results spell it; None if it saves none there."""
+        """Return a local folder's path below the job's output folder; None if it is not used."""
         for one in self.folders or ("",):
             start = f"{self.path}/{one}".rstrip("/")
             below = folder[len(start) :]
@@ -62,11 +62,13 @@ class AwaitedFiles(Struct, frozen=True, kw_only=True):
 
     job_id: str
     job_name: str
-    folder: str  # among that job's results
-    place: str  # in the checkout
-    names: str  # a pattern for their paths in that folder
-    needed: str = ""  # how people know them; "" if no frame shows them
-    only_newer: bool = False  # the checkout has them already, but frames may be rendered again
+    folder: str  # This path is relative to the other job's output folder.
+    place: str  # The files go into this folder of the checkout.
+    names: str  # This regular expression matches the files' paths below `folder`.
+    # Messages call the files by this text. It is empty if no frame has to wait for them.
+    needed: str = ""
+    # If this is true, the checkout has the files already. Only re-rendered frames replace them.
+    only_newer: bool = False
 
     @property
     def job(self) -> JobId:
@@ -74,7 +76,7 @@ class AwaitedFiles(Struct, frozen=True, kw_only=True):
 
 
 def saved_folders(settings: Mapping[str, Any], name: str = "") -> tuple[str, ...]:
-    """Return the folders below its output folder into which a job with these settings saves."""
+    """Return the folders into which a job saves, relative to its output folder."""
     frames, video = (str(settings.get(key) or "") for key in (OUTPUT_PATH_SETTING, "video_folder"))
     folders = [
         folder.removeprefix(OUTPUTS_REFERENCE).strip("/")
@@ -88,7 +90,7 @@ def saved_folders(settings: Mapping[str, Any], name: str = "") -> tuple[str, ...
         folders.append(posixpath.dirname(line.partition(" ")[2]))
 
     def before_variables(folder: str) -> str:
-        """Variables have other values in each task; braces in the job's `name` are text."""
+        """Cut a path before its first `{variable}`. Braces in the job's name are no variable."""
         at = folder.replace(name, "_" * len(name)).find("{")
         return folder if at < 0 else posixpath.dirname(folder[:at])
 
@@ -110,7 +112,7 @@ def read_list(content: bytes) -> list[AwaitedFiles]:
 def place_results(
     listed: Iterable[AwaitedFiles], results: Sequence[OutputFile]
 ) -> Iterator[tuple[str, Blob]]:
-    """Yield those results of a job that a scene reads, each with its place in the checkout."""
+    """Yield the results of another job that a scene reads, each with its path in the checkout."""
     for files in listed:
         for result in results:
             if name := _matching_name(result.path, files.folder, files.names):
@@ -118,7 +120,7 @@ def place_results(
 
 
 def require_files(files: AwaitedFiles, places: Iterable[str], *, by_frame: bool) -> None:
-    """Raise `Refused` if frames would lack files, as a checkout with these places has none."""
+    """Raise `Refused` if frames need `files`, but none of them is among the checkout's `places`."""
     if not files.needed or any(_matching_name(one, files.place, files.names) for one in places):
         return
     remedy = "Correct the path in the scene, or submit this job again once the files are there."
@@ -132,7 +134,7 @@ def require_files(files: AwaitedFiles, places: Iterable[str], *, by_frame: bool)
 
 
 def _matching_name(path: str, folder: str, names: str) -> str:
-    """Return a path as seen from a folder if it matches a pattern there; else ""."""
+    """Return a path relative to `folder` if that matches the pattern `names`; otherwise ""."""
     start = f"{folder}/" if folder else ""
     name = path[len(start) :] if path.startswith(start) else ""
     return name if name and re.fullmatch(names, name, re.DOTALL) else ""

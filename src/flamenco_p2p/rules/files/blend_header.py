@@ -9,17 +9,20 @@ import re
 from typing import Final, Literal
 
 HEADER_BYTES: Final = 17
-"""Bytes of the decompressed file that contain the version."""
+"""The version of Blender is within this many bytes from the start of a decompressed .blend."""
 
 Compression = Literal["none", "zstd", "gzip"]
 
-# Up to 4.x `BLENDER-v304`: pointer size, byte order, version. Since 5.0 `BLENDER17-01v0500`: header
-# length, pointer size, format, byte order, version.
+# Up to Blender 4.x, a header like `BLENDER-v304` gives pointer size, byte order and version. Since
+# 5.0, `BLENDER17-01v0500` gives header length, pointer size, format, byte order and version.
 _HEADER: Final = re.compile(rb"BLENDER(?:[-_][vV]([0-9]{3})|[0-9]{2}[-_][0-9]{2}[vV]([0-9]{4}))")
 
 
 def compression_of(head: bytes) -> Compression | None:
-    """Return None if this is no .blend; a compressed file may still turn out to be none."""
+    """Return how a .blend is compressed, given its first bytes; None if the file is no .blend.
+
+    Any gzip or Zstandard file passes, as its content is not checked here.
+    """
     if head.startswith(b"\x28\xb5\x2f\xfd"):
         return "zstd"
     if head.startswith(b"\x1f\x8b"):
@@ -28,6 +31,9 @@ def compression_of(head: bytes) -> Compression | None:
 
 
 def blender_version_of(head: bytes) -> tuple[int, int] | None:
-    """Return, for example, (2, 93), given the decompressed beginning; None if it is no .blend."""
+    """Return the version that saved a .blend, such as (2, 93); None if the file is no .blend.
+
+    `head` is the beginning of the decompressed file.
+    """
     header = _HEADER.match(head)
     return divmod(int(header[1] or header[2]), 100) if header else None

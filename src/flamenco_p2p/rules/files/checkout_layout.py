@@ -1,9 +1,11 @@
 """Choose where each file of a project goes in a checkout.
 
-A checkout repeats the folders of the artist's disk, as scripts may use their names and other files
-than a .blend refer to their neighbours. Absolute paths in a .blend become relative ones that are
-valid on every platform. Names that are invalid or ambiguous on some platform are changed, and in
-the same way for all files of a sequence, and for a .blend and the folder with its caches.
+A checkout repeats the folders of the artist's disk, because scripts may use their names, and files
+such as USD scenes refer to their neighbours. Absolute paths in a .blend become relative paths that
+are valid on every platform.
+
+Names that are invalid or ambiguous on some platform are changed. All files of a sequence are
+renamed alike, and so are a .blend and the folder with its caches.
 """
 
 from __future__ import annotations
@@ -28,23 +30,25 @@ CACHES: Final = "blendcache_"
 """Blender finds the caches of `shot.blend` in the folder `blendcache_shot` beside it."""
 
 MAX_PATH_LENGTH: Final = 140
-"""Of Windows' 259 characters, the checkout's own path takes 87, and the name of the user."""
+"""The limit for paths in a checkout. Windows allows 259 characters, of which the path to the
+checkout takes 87 plus the length of the user's name."""
 
-MAX_NAME_LENGTH: Final = 100  # characters, without ending
+MAX_NAME_LENGTH: Final = 100  # This counts the characters of a name without its extension.
 
-# Braces would be read as a variable.
+# Braces are replaced, too, because they would be read as a variable.
 _INVALID_CHARACTERS: Final = re.compile(r'[<>:"|?*\\\x00-\x1f\x7f{}\ud800-\udfff]')
-_INVALID_ENDING: Final = re.compile("[. ]$")  # Windows drops these
+_INVALID_ENDING: Final = re.compile("[. ]$")  # Windows drops a final dot or space.
 _RESERVED_FOLDERS: Final = frozenset({DEEP_FOLDER, LONG_PATHS_FOLDER})
 
 Parts = tuple[str, ...]
 
 
 class CheckoutLayout:
-    """The places of some files. Paths are absolute, with slashes.
+    """Maps the paths of a project's files to their places, that is, their paths in the checkout.
 
-    `found_by_name`: files to which no path in a .blend leads, each with the folder from which it is
-    looked for. Between the two, all names stay as they are.
+    The given paths are absolute, with forward slashes. `found_by_name` has pairs of a folder and
+    a file that is looked up from there by name, as scripts do. No path in a .blend can be adapted
+    for such a file, so all names on the way from the folder to the file stay as they are.
     """
 
     def __init__(self, paths: Iterable[str], found_by_name: Iterable[tuple[str, str]] = ()) -> None:
@@ -72,16 +76,16 @@ class CheckoutLayout:
         self._folders: dict[Parts, str] = {(): ""}
 
     def file_path(self, path: str) -> str:
-        """Return the place of a file, or of a name that stands for all tiles of a picture."""
+        """Return a file's path in the checkout. The name may have a tile mark such as <UDIM>."""
         *folder, name = self._parts(path)
         return posixpath.join(self._folder(tuple(folder)), self._unique_name(tuple(folder), name))
 
     def folder_path(self, path: str) -> str:
-        """Return the place of a folder; "" is the checkout itself."""
+        """Return a folder's path in the checkout; "" is the checkout itself."""
         return self._folder(self._parts(path))
 
     def _parts(self, path: str) -> Parts:
-        """Return the parts of a path in the checkout; a drive of Windows is a folder."""
+        """Split a path into the names that the checkout repeats. A drive letter is a folder."""
         parts = _split_path(path)
         if parts and parts[0][1:] == ":":
             parts = (parts[0][0], *parts[1:])
@@ -103,7 +107,7 @@ class CheckoutLayout:
         return folder in self._fixed or folder[-1].startswith(CACHES)
 
     def _length_below(self, folder: Parts) -> int:
-        """Return the length of the longest path in a folder, with the folders that stay in it."""
+        """Return the length of the longest path below a folder that cannot move to `_deep`."""
         longest = 0
         for name in self._names.get(folder, ()):
             below, length = (*folder, name), len(_portable_name(name))
@@ -139,7 +143,7 @@ def _split_path(path: str) -> Parts:
 
 
 def _droppable_top(paths: Iterable[str]) -> int:
-    """Return how many of the folders that contain all files to leave out, as paths are too long."""
+    """Return how many common parent folders to leave out, so that the paths are short enough."""
     folders = [_split_path(path)[:-1] for path in paths]
     excess = max((len(path) for path in paths), default=0) - MAX_PATH_LENGTH
     dropped = 0
@@ -153,9 +157,10 @@ def _droppable_top(paths: Iterable[str]) -> int:
 
 
 def _collision_numbers(names: set[str], fixed: set[str]) -> dict[str, int]:
-    """Return numbers that make names unique which some platform cannot distinguish.
+    """Return a number for each name that some platform would confuse with another name.
 
-    They are for stems, or for whole names that differ in their endings only.
+    The numbers are keyed by stem, so a whole sequence gets the same number. Names that differ
+    only in their extension are keyed by `_whole` instead. The names in `fixed` get no number.
     """
     numbers: dict[str, int] = {}
     while True:
@@ -174,19 +179,19 @@ def _collision_numbers(names: set[str], fixed: set[str]) -> dict[str, int]:
 class _Name(NamedTuple):
     caches: str
     head: str
-    number: str  # of the frame or tile, a mark that stands for it, or ""
+    number: str  # This is a frame or tile number, a tile mark such as <UDIM>, or "".
     tail: str
     ending: str
 
     @property
     def stem(self) -> str:
-        """What the files of a sequence, and those that belong to one .blend, have in common."""
+        """The part of the name that all files of a sequence, or a .blend and its caches, share."""
         return f"{self.head}#{self.tail}" if self.number else self.head
 
 
 def _split_name(name: str) -> _Name:
     caches = CACHES if name.startswith(CACHES) and name != CACHES else ""
-    # The folder's name ends as the .blend does before its ending.
+    # A cache folder is split like the name of its .blend, so that both are renamed alike.
     head, number, tail = split_number(f"{name[len(caches) :]}.blend" if caches else name)
     stem, dot, ending = (tail if number else head).rpartition(".")
     if not dot or not (stem or number):
@@ -196,7 +201,7 @@ def _split_name(name: str) -> _Name:
 
 
 def _whole(name: str) -> str:
-    """Return the key of a name with its ending; no stem has a slash."""
+    """Return a key for a name with its extension. The slash keeps it apart from every stem."""
     parts = _split_name(name)
     return f"{parts.stem}/{parts.ending}"
 
@@ -210,7 +215,7 @@ def _numbered_name(name: str, numbers: dict[str, int]) -> str:
 
 
 def _portable_name(name: str, copy: int = 1) -> str:
-    """Return a name that is valid on every platform; marks for tiles do not change."""
+    """Return a name that is valid on every platform. Tile marks such as <UDIM> stay unchanged."""
     parts = _split_name(name)
     caches, _, number, _, _ = parts
     head, tail, ending = (

@@ -1,11 +1,11 @@
-"""Names of a job's files: which are valid, and which form a sequence.
+"""Decide which file names are valid in a job, and which names form a sequence.
 
 Linux accepts all names. Windows and macOS do not distinguish `Wood.png` from `wood.png`, nor the
 two encodings of `ä`. Windows also forbids some characters, endings and names, and limits the length
 of paths. All machines of a platform choose the same names.
 
-A .blend does not find a file that was renamed here. So names are made portable before a job is
-submitted (`checkout_layout`), and this is only needed for other clients.
+A .blend does not find a file that a worker has renamed. So `checkout_layout` makes names portable
+before a job is submitted, and workers only need to rename the files of other clients.
 """
 
 from __future__ import annotations
@@ -20,35 +20,39 @@ from flamenco_p2p.farm.text import truncate
 from flamenco_p2p.in_blender.formats.prefixes import shared_length
 from flamenco_p2p.in_blender.formats.windows_names import DEVICE, escaped, with_stand_ins
 
-MAX_PATH_LENGTH: Final = 160  # characters below the checkout; version 0.2.0 submits such paths
+# This limits the characters of a path in a checkout. Version 0.2.0 submits paths of this length.
+MAX_PATH_LENGTH: Final = 160
 LONG_PATHS_FOLDER: Final = "~long"
 
 RESERVED_NAMES: Final = re.compile(DEVICE)
-_KEPT_END: Final = 40  # characters of a name, with its frame number
+_KEPT_END: Final = 40  # A shortened name keeps this many last characters, for its frame number.
 
-MAX_CHECKOUT_PATH_LENGTH: Final = 1024  # characters
+MAX_CHECKOUT_PATH_LENGTH: Final = 1024
 MAX_NAME_BYTES: Final = 255
-MAX_FOLDER_NAME_BYTES: Final = 200  # of a checkout, with room for a unique ending
+MAX_FOLDER_NAME_BYTES: Final = 200  # This leaves room for a suffix that makes the name unique.
 _DRIVE: Final = re.compile("[A-Za-z]:")
 _INVALID_CHARACTERS: Final = re.compile(r'[?*:;{}\\"<>|\x00-\x1f\x7f]')
 
 TILE_MARKS: Final = {"<UDIM>": "[0-9]{4}", "<UVTILE>": "u[0-9]+_v[0-9]+"}
 _TILE: Final = re.compile("|".join((*TILE_MARKS, TILE_MARKS["<UVTILE>"])))
-# Longer ones are no frame numbers, and such names must be shortened for some systems.
+# More than 20 digits are no frame number. Such a name may need to be shortened for some systems.
 _LAST_NUMBER: Final = re.compile("(?<![0-9])[0-9]{1,20}(?=[^0-9]*$)")
 
 
 class _Folder(NamedTuple):
-    name: str  # in the job
-    local: str  # its path here, with a slash at the end
-    taken: set[str]  # collision keys of the names in it
+    name: str
+    local: str  # This is the folder's path on this platform, with a final slash.
+    taken: set[str]  # This has the `collision_key` of each name that is in use in the folder.
 
 
 class PlatformFileNames:
-    """Names for the files of one job, which must be requested in the manifest's order."""
+    """Gives the files of one job names that are valid and distinct on a platform.
+
+    Call it with the paths in the order of the job's manifest.
+    """
 
     def __init__(self, platform: str, *, for_results: bool = False) -> None:
-        """`for_results`: choose the names by which the commands of a task know its results."""
+        """With `for_results`, the names are those under which a task's commands save results."""
         self._for_results = for_results
         self._keeps_names = platform == "linux"
         self._is_windows = platform == "windows"
@@ -67,7 +71,7 @@ class PlatformFileNames:
         return local
 
     def _enter_folder(self, folders: list[str]) -> None:
-        """Open a folder, and forget the open ones that do not contain it."""
+        """Make a folder the current one, and forget the names in folders that were left."""
         known = [folder.name for folder in self._open_folders[1:]]
         shared_depth = shared_length([known, folders])
         del self._open_folders[shared_depth + 1 :]
@@ -88,12 +92,12 @@ class PlatformFileNames:
 
 
 def delivered_path(path: str, platform: str) -> str:
-    """Return the usual path of a result below an artist's output folder."""
+    """Return the path that a result normally gets below the artist's output folder."""
     return escaped(path) if platform == "windows" else path
 
 
 def short_result_path(path: str) -> str:
-    """Return a path for a result whose own is too long. Frames stay together, and in order."""
+    """Return a short path for a result whose path is too long. Frames stay together, in order."""
     end = path.rpartition("/")[2][-_KEPT_END:]
     digest = hashlib.sha256(path.removesuffix(end).encode()).hexdigest()[:8]
     return f"{LONG_PATHS_FOLDER}/{digest}/{escaped(end)}"
@@ -105,11 +109,11 @@ def collision_key(name: str) -> str:
 
 
 class InvalidPath(Refused):
-    """A path that leads out of its folder on some platform, or that no file can have."""
+    """A path leads out of its folder on some platform, or is impossible for a file."""
 
 
 def validate_file_path(path: str) -> str:
-    """Return a file's path in its checkout, unchanged. Raises `InvalidPath`."""
+    """Return a path unchanged if a file in a checkout may have it. Raises `InvalidPath` if not."""
     if _DRIVE.match(path) or "\\" in path:
         raise _invalid_path(path, "it is a Windows path")
     _check(path)
@@ -119,7 +123,7 @@ def validate_file_path(path: str) -> str:
 
 
 def safe_checkout_path(wanted: str) -> str:
-    """Return a valid path for a checkout's folder, given a wanted one, such as a job's name.
+    """Turn a wanted path, such as a job's name, into a valid path for a checkout's folder.
 
     Invalid characters are replaced. Raises `InvalidPath` if the path leads out of its folder.
     """
@@ -166,7 +170,7 @@ def _invalid_path(path: str, why: str) -> InvalidPath:
 
 class NumberedName(NamedTuple):
     head: str
-    number: str  # the frame or tile, a mark that stands for it, or ""
+    number: str  # This is a frame or tile number, a tile mark such as <UDIM>, or "".
     tail: str
 
 
@@ -187,7 +191,7 @@ def frame_name_pattern(name: str) -> re.Pattern[str]:
 
 
 def tile_name(name: str, tile: int) -> str:
-    """Return the name of the tile with a UDIM number, given another one or a name with a mark."""
+    """Return the file name of the UDIM tile `tile`. `name` is that of any tile, or has a mark."""
     head, number, tail = split_number(name)
     if not number:
         return name
@@ -197,7 +201,7 @@ def tile_name(name: str, tile: int) -> str:
 
 
 def tile_name_pattern(name: str) -> re.Pattern[str]:
-    """Return a pattern for the names of all tiles, given one of them or a name with a mark."""
+    """Return a pattern for all tiles of an image. `name` is that of any tile, or has a mark."""
     head, number, tail = split_number(name)
     numbers = TILE_MARKS.get(number) or (TILE_MARKS["<UVTILE>"] if "_" in number else "[0-9]*")
     return re.compile(re.escape(head) + numbers + re.escape(tail))

@@ -1,6 +1,6 @@
-"""Compare the files of an output folder with the versions of a shot, and word the answer.
+"""Find out which versions of a shot are in an output folder, and put the answer into words.
 
-Page, panel and terminal show this answer, and say nothing else about a folder.
+The web page, the add-on's panel and the terminal all show this answer, and add nothing to it.
 """
 
 from __future__ import annotations
@@ -29,9 +29,10 @@ class FileState(Enum):
 
 
 class SeenFile(NamedTuple):
-    """The place of a result. `holders`: the versions whose picture is there, or under its retouch.
+    """What was found at the path where a result belongs.
 
-    `set_aside`: the name of a retouch of this frame that has made room.
+    `holders` are the jobs whose picture is there, or whose picture the retouch there was made
+    from. `set_aside` is the new name of a retouch that was renamed to make room for the result.
     """
 
     frame: int | None
@@ -41,7 +42,10 @@ class SeenFile(NamedTuple):
 
 
 class Version(NamedTuple):
-    """`paths`: the places of its results. `is_at_work`: more of them will arrive."""
+    """One job of a shot, to be compared with an output folder.
+
+    `paths` are the paths of its results. `is_at_work` is true while more results will arrive.
+    """
 
     job: JobId
     title: str
@@ -54,16 +58,20 @@ class Version(NamedTuple):
 
 
 def main_version(versions: Sequence[Version], files: Mapping[str, SeenFile]) -> Version:
-    """Return the version that a folder has; of several, the last. `versions`: the last first."""
+    """Return the newest version whose pictures are in the folder.
+
+    Without any, return the newest completed version that has results, or else the newest of all.
+    `versions` must be sorted newest first.
+    """
     present = _without_needless(versions, files)
     completed = (one for one in versions if one.is_completed and one.paths)
     return present[0] if present else next(completed, versions[0])
 
 
 def _without_needless(versions: Sequence[Version], files: Mapping[str, SeenFile]) -> list[Version]:
-    """Return the versions that explain the files, in their order.
+    """Return the versions that are needed to account for the files, in their given order.
 
-    A version that is only partly there does not count if a completed one has the same pictures.
+    A version that is only partly there is left out if a completed version has the same pictures.
     """
     held = {one.job: {at for at in files if one.job in files[at].holders} for one in versions}
     taken = {at for at, one in files.items() if one.holders}
@@ -90,7 +98,10 @@ def folder_contents(
     *,
     is_shared: bool,
 ) -> FolderContents:
-    """`versions`: the last first. `videos`: as they compare with the `main_version`."""
+    """Describe a folder: its versions, its retouched and missing frames, and its videos.
+
+    `versions` must be sorted newest first. `videos` have been compared with the `main_version`.
+    """
     main, present = main_version(versions, files), _without_needless(versions, files)
     expected = {path for one in (main, *present) for path in one.paths}
     missing = {at: files[at] for at in expected if files[at].state is FileState.MISSING}
@@ -178,7 +189,7 @@ def _missing_notices(
     if not frames:
         what = join_names(sorted(one.rpartition("/")[2] for one in missing), _MOST_NAMED)
         count = count_noun(len(missing), "file")
-    # A shared job is offered no re-render: it would mix in frames of the present scene.
+    # A job in a shared folder is not offered a re-render, as its scene may have changed since.
     can_fetch = main.is_completed and not is_shared and not main.paths.isdisjoint(missing)
     actions = [_for(main, ActionKind.FETCH_MISSING, "Fetch missing results")] if can_fetch else []
     code = codes.MISSING_FOR_GOOD if is_shared else codes.MISSING

@@ -16,18 +16,18 @@ _NETWORK_FILESYSTEMS: Final = frozenset({
     "ocfs2", "gfs2", "orangefs", "pvfs2", "moosefs", "sshfs", "vboxsf", "prl_fs", "vmhgfs", "acfs",
     "panfs", "weka",
 })  # fmt: skip
-# FUSE programs that show a local disk.
+# These FUSE file systems show a local disk. All other FUSE file systems count as network drives.
 _LOCAL_FUSE_FILESYSTEMS: Final = frozenset({
     "fuse.bindfs", "fuse.cryfs", "fuse.ecryptfs", "fuse.encfs", "fuse.exfat", "fuse.fuse-overlayfs",
     "fuse.gocryptfs", "fuse.lxcfs", "fuse.mergerfs", "fuse.ntfs", "fuse.ntfs-3g", "fuse.zfs",
 })  # fmt: skip
-# File systems whose files get new inode numbers at each mount.
+# These file systems give files new inode numbers each time they are mounted.
 _UNSTABLE_INODE_FILESYSTEMS: Final = frozenset({"vfat", "msdos", "exfat", "fat32", "fuseblk"})
 
 
 class Mount(Struct, frozen=True):
     point: str
-    kind: str  # its file system
+    kind: str  # This is the type of the file system, such as "nfs".
     options: str = ""
 
 
@@ -36,7 +36,8 @@ def network_filesystem(path: str, mounts: Iterable[Mount]) -> str | None:
     if path.startswith("\\\\"):
         return "a share"
     mount = _find_mount(path, mounts)
-    if mount is None or (mount.kind == "9p" and mount.point == "/"):  # a container's own disk
+    # A root file system of the type 9p is a container's own disk.
+    if mount is None or (mount.kind == "9p" and mount.point == "/"):
         return None
     kind = mount.kind.lower()
     remote = (
@@ -54,13 +55,13 @@ def has_stable_inodes(path: str, mounts: Iterable[Mount]) -> bool:
 
 
 def _find_mount(path: str, mounts: Iterable[Mount]) -> Mount | None:
-    """Return the mount of a path: the nearest above it; of several at one point, the last."""
+    """Return the innermost mount that contains a path. At one mount point, the last mount wins."""
     above = [mount for mount in mounts if _is_below(path, mount.point)]
     return max(reversed(above), key=lambda mount: len(mount.point), default=None)
 
 
 def _is_below(path: str, folder: str) -> bool:
-    if "\\" in folder:  # Windows ignores case
+    if "\\" in folder:  # Paths on Windows ignore case.
         path, folder = path.lower(), folder.lower()
     separator = "\\" if "\\" in folder else "/"
     return path == folder or path.startswith(folder.rstrip(separator) + separator)

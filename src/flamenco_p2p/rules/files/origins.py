@@ -1,7 +1,8 @@
 """Where a job's copied files came from, and which of their neighbours were not copied.
 
-A job with scripts has this among its files, so the machine that renders can tell a file that was
-left out from one that the artist lacks, too. The artist's paths are absolute, with slashes.
+A job with scripts carries this record in its checkout. If a script misses a file, the worker can
+then tell whether the file was not copied, or is missing on the artist's machine, too. The
+artist's paths are absolute, with forward slashes.
 """
 
 from __future__ import annotations
@@ -22,10 +23,11 @@ _NO_DATA: Final = re.compile(r"/\.|/__pycache__|\.blend\d+$")
 
 
 class Origins(Struct, frozen=True, kw_only=True, dict=True):
-    """`paths`: by place in the checkout, of its folders and of files that have another name there.
+    """Relates a job's checkout to the folders on the artist's machine.
 
-    `left_out`: the names of all but the copied files, for each folder that was listed.
-    `output`: the folder to which results are delivered; "": unknown.
+    `paths` maps paths in the checkout to the artist's paths, for all folders and for renamed files.
+    `left_out` maps each of the artist's folders that was listed to its entries that were not
+    copied. `output` is the folder to which results are delivered, or "" if that is unknown.
     """
 
     paths: dict[str, str]
@@ -38,12 +40,12 @@ class Origins(Struct, frozen=True, kw_only=True, dict=True):
 
     @cached_property
     def _left_out(self) -> dict[str, str]:
-        """By their lower case: a script that was written on Windows may use any."""
+        """The uncopied paths, keyed in lower case, as a script from Windows may use any case."""
         paths = (f"{folder}/{name}" for folder, names in self.left_out.items() for name in names)
         return {path.lower(): path for path in paths}
 
     def artists_path(self, place: str) -> str:
-        """Return what a place stands for, also if nothing is there."""
+        """Return the artist's path for a path in the checkout, whether or not a file is there."""
         known = place
         while known and known not in self.paths:
             known = posixpath.dirname(known)
@@ -51,7 +53,10 @@ class Origins(Struct, frozen=True, kw_only=True, dict=True):
         return posixpath.normpath(posixpath.join(self.paths.get(known, "/"), rest))
 
     def not_copied(self, path: str, pattern: str = "") -> list[str] | None:
-        """Return the artist's files at a path, or that match in a folder; None: that is unknown."""
+        """Return the files that the artist has but the job lacks; None if that is unknown.
+
+        Without a `pattern`, only `path` is looked up. With one, `path` is the folder to search.
+        """
         if not pattern and path.lower() in self._left_out:
             return [path]
         if pattern and path in self.left_out:

@@ -1,7 +1,9 @@
 """The names of the single files that the program writes in its data folder and its caches.
 
-These files are too many or too small for a mark each, and released versions must be able to read
-their folders. No name here allows deleting a tree: that takes a mark (`system/own_folders`).
+The program deletes only what it has made. Folders prove that by a mark (`system/own_folders`).
+These files are recognised by name instead: they are too many or too small for a mark each, and
+released versions must still be able to read their folders. A name in these tables never allows
+deleting a whole tree.
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ _SYSTEM: Final = r"get/(linux|macos|windows)-[a-z0-9_]+"
 
 
 class Names:
-    """The program's files and folders below one folder, by their relative paths with slashes."""
+    """Recognises the program's own files and folders by their relative paths, with slashes."""
 
     def __init__(self, *rows: _Row) -> None:
         self._folders = "|".join(row.folder for row in rows)
@@ -95,7 +97,7 @@ CACHE_FOLDER: Final = Names(
     _Row("", rf"(digests|fetched)\.db{_SIDE}|fetched\.lock"),
     _Row("blenders|devices", r"[0-9a-f]{32}"),
     *_JOB_SOURCES,
-    _Row("python(/[^/]+)*", r"[^/]+\.pyc"),  # the Mac's app keeps its bytecode here
+    _Row("python(/[^/]+)*", r"[^/]+\.pyc"),  # The macOS app keeps its bytecode here.
 )
 
 USER_FOLDER: Final = Names(_START_SCRIPTS)
@@ -107,5 +109,8 @@ _FORMER_TREES: Final = (
 
 
 def is_former_tree(path: str) -> bool:
-    """Return whether a version without marks has named a folder in its data folder like this."""
+    """Return whether a path in the data folder is named like a tree of an earlier release.
+
+    Those releases did not mark the folders that they made, so only the name can tell.
+    """
     return re.fullmatch(_FORMER_TREES, path) is not None

@@ -1,7 +1,7 @@
 """Decide which machines get copies of a job's files, and how much of a disk they may use.
 
-There is no coordinator: for each content, all nodes rank the online nodes in the same order, and
-the first one takes a replica. If nodes disagree about who is online, there may be one replica more.
+There is no coordinator. For each content, all nodes rank the online nodes in the same order, and
+the first node takes a replica. If nodes disagree about who is online, there may be an extra copy.
 """
 
 from __future__ import annotations
@@ -26,13 +26,16 @@ from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 REPLICAS: Final = 2
 
 OUTSIDE_TURNS: Final = 45
-"""A copy from outside takes longer, and each node that joins in slows it down further."""
+"""Each rank waits this many turns if the only sources are outside the local network. Such a copy
+takes longer, and each node that starts the same download slows it down further."""
 
 RESERVED_FREE_BYTES: Final = 2 * 1024**3
 DISK_FULL_BYTES: Final = 1024**3
 
-MIN_BYTES: Final = 16 * 1024 * 1024  # smaller projects are stored before a download could begin
-MOST_EARLY_BLENDERS: Final = 16  # the frames are not known yet; there may be only one
+# Smaller projects get no early download, because they are stored before a download could begin.
+MIN_BYTES: Final = 16 * 1024 * 1024
+# At most this many Blenders start before a job exists, as the job may have only one frame.
+MOST_EARLY_BLENDERS: Final = 16
 
 
 def replica_rank(
@@ -44,16 +47,16 @@ def replica_rank(
     temporary: Collection[NodeId] = (),
     outside: Collection[NodeId] = (),
 ) -> int | None:
-    """Return how many turns of others come before this node stores a replica; None: it need not.
+    """Return how many turns this node waits before it stores a replica; None if it need not.
 
-    `online_nodes`: nodes that can be reached, this one included. `replica_nodes`: nodes that have
-    the content. `output_node`: the node with its output folder, which comes first if it is online.
-    `temporary`: nodes that are soon gone, so that their copies do not count. `outside`: nodes
-    behind a slow connection, which come last.
+    `online_nodes` can be reached, and include this node. `replica_nodes` have the content already.
+    `output_node` has the job's output folder, and comes first if it is online. `temporary` nodes
+    will soon be gone, so their copies do not count. `outside` nodes are behind a slow connection,
+    and come last.
     """
     sources = {node for node in replica_nodes if node in online_nodes}
     if not sources or own_node in sources or len(sources.difference(temporary)) >= REPLICAS:
-        return None  # no source is online, or no replica is needed
+        return None
     ranking = sorted(
         set(online_nodes).difference(sources, temporary),
         key=lambda node: (node != output_node, node in outside, _rank(content_id, node)),
@@ -68,12 +71,12 @@ def _rank(content_id: bytes, node: NodeId) -> bytes:
 
 class DiskQuota(NamedTuple):
     used_bytes: int
-    quota_bytes: int  # what jobs may use
-    free_bytes: int  # on the whole disk
+    quota_bytes: int  # The files of jobs may use this much in total.
+    free_bytes: int  # This is the free space of the whole disk, regardless of the quota.
 
     @property
     def available_bytes(self) -> int:
-        """How much more can be stored; if negative, how much must be deleted."""
+        """The bytes that can still be stored. If negative, that many bytes must be deleted."""
         return min(self.quota_bytes - self.used_bytes, self.usable_free_bytes)
 
     @property
@@ -92,7 +95,10 @@ def disk_quota(*, total_bytes: int, free_bytes: int, used_bytes: int, percent: i
 
 
 class ExpectedJob(Struct, frozen=True, kw_only=True):
-    """What is known about a job before it exists. `tasks`: how many it has; None: unknown."""
+    """What is known about a job while its submission is under way.
+
+    `tasks` is the expected number of tasks, or None if that is unknown.
+    """
 
     size_bytes: int
     tasks: int | None = None
@@ -102,7 +108,7 @@ class ExpectedJob(Struct, frozen=True, kw_only=True):
 
 
 def would_render(job: ExpectedJob, worker: Worker, availability: Availability) -> bool:
-    """Return whether a worker without a task would probably get one of this job.
+    """Return whether an idle worker would probably get a task of a job that is being submitted.
 
     Only such a machine gains from getting the files during the submission.
     """
@@ -127,16 +133,17 @@ class OwnJob(NamedTuple):
     """An unfinished job that was submitted on this machine."""
 
     title: str
-    holders: Collection[NodeId]  # of its files
-    at_work: Collection[NodeId | None]
+    holders: Collection[NodeId]  # These nodes have all files of the job.
+    at_work: Collection[NodeId | None]  # The workers of these nodes are running tasks of the job.
 
 
 def unplugging(
     jobs: Sequence[OwnJob], undelivered: Sequence[str], others: Sequence[NodeView]
 ) -> Unplugging:
-    """Return whether a machine's own jobs need it connected, or what others do without it.
+    """Tell the user whether this machine can be disconnected without holding up its own jobs.
 
-    `undelivered`: the titles of other jobs, whose results have not all arrived.
+    `undelivered` has the titles of stopped jobs whose results have not all arrived yet. `others`
+    are the other nodes of the farm.
     """
     lasting = [node for node in others if not node.temporary]
     connected = {node.id for node in lasting if node.responds}

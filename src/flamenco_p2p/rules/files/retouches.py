@@ -1,4 +1,4 @@
-"""What people are told about their retouches before a job renders these frames again.
+"""Tell people what happens to their retouched frames before a job renders those frames again.
 
 The add-on contains a copy of this file, so it uses only the standard library of Python 3.10.
 """
@@ -11,7 +11,10 @@ from flamenco_p2p.farm.text import join_names
 
 
 def retouches_text(retouched: Collection[str], frames: Mapping[str, int]) -> str:
-    """Name files, whose paths have slashes, by their `frames` or else by their names."""
+    """Return a message that names the retouched files and says what happens to them.
+
+    `frames` maps paths, with forward slashes, to frame numbers. Other files are given by name.
+    """
     numbers = sorted({frames[one] for one in retouched if one in frames})
     names = [
         *map(str, numbers),

@@ -1,4 +1,4 @@
-"""Decide what going back to a version does with each place in its output folder."""
+"""Decide what happens to each file in an output folder when the artist goes back to a version."""
 
 from __future__ import annotations
 
@@ -12,19 +12,20 @@ from flamenco_p2p.farm.files import Blob
 class Standing(Enum):
     """What has become of a delivered result."""
 
-    PRESENT = auto()  # perhaps retouched
+    PRESENT = auto()  # The result is still there, though it may be retouched.
     MISSING = auto()
-    REPLACED = auto()  # by the result of another job
-    UNSETTLED = auto()  # only reading the files can tell
+    REPLACED = auto()  # The result of another job has taken its place.
+    UNSETTLED = auto()  # The records do not tell, so the file must be read.
 
 
 LOST: Final = frozenset({Standing.MISSING, Standing.REPLACED})
 
 
 class Place(NamedTuple):
-    """The place of a result. `recorded`: what this node has delivered there, for any job.
+    """What is known about the path in an output folder where a result belongs.
 
-    `is_beside`: the result is there under another name, since its own was taken.
+    `recorded` has the contents that this node has delivered to the path, for any job. `is_beside`
+    is true if the result was saved under another name, because its own name was taken.
     """
 
     recorded: Set[Blob]
@@ -33,8 +34,11 @@ class Place(NamedTuple):
 
 
 def standing(result: Blob, place: Place, own_results: Set[Blob]) -> Standing:
-    """`own_results`: what its job has made with that path, as several tasks may have."""
-    if place.is_beside:  # beside a file of the artist, that is its proper place
+    """Tell from the delivery records, without reading the file, what has become of a result.
+
+    `own_results` has everything that the job has made for this path, as several tasks may save it.
+    """
+    if place.is_beside:  # A result beside the artist's own file is where it should be.
         return Standing.UNSETTLED if place.recorded else Standing.PRESENT
     if place.recorded and place.recorded.isdisjoint(own_results):
         return Standing.REPLACED
@@ -46,11 +50,14 @@ def standing(result: Blob, place: Place, own_results: Set[Blob]) -> Standing:
 def makes_room(
     found: Blob, result: Blob, place: Place, made: Set[Blob], *, overwrites: bool
 ) -> bool:
-    """Return whether a file in the place of a result gets the ending `.old`.
+    """Return whether the file `found` is renamed to `.old`, so that `result` can take its place.
 
-    `made`: the results of the jobs that the farm still has; no other file could ever return.
-    A changed result of another version would spoil the sequence. Any other file of the artist only
-    makes room for a job that saves with Blender's *Overwrite*; else the result gets another name.
+    Only the artist's files are renamed. `made` has the results of the jobs that the farm still
+    has; these can be delivered again, so they are simply replaced.
+
+    A retouched result of another version always makes room, as it would spoil the sequence. Any
+    other file of the artist makes room only if the job saves with Blender's *Overwrite*.
+    Otherwise the result gets another name.
     """
     is_artists = (
         found != result and found.size > 0 and not (found in place.recorded and found in made)

@@ -53,7 +53,7 @@ def choose_transfer_mode(
 
 
 def is_windows_path(path: str) -> bool:
-    """Return whether a path begins with a drive, or with a server as Windows writes it."""
+    """Return whether a path begins with a drive letter, or with two backslashes for a server."""
     return bool(_WINDOWS.match(path))
 
 
@@ -62,7 +62,7 @@ def with_forward_slashes(path: str) -> str:
 
 
 def is_inside(path: str, folder: str) -> bool:
-    """Return whether a path is a folder or is in it. Drives and shares of Windows ignore case."""
+    """Return whether `path` is `folder` or lies below it. Paths of Windows ignore case."""
     path, start = with_forward_slashes(path), with_forward_slashes(folder).rstrip("/")
     head, rest = path[: len(start)], path[len(start) :]
     if is_windows_path(f"{start}/") or start.startswith("//"):
@@ -71,7 +71,11 @@ def is_inside(path: str, folder: str) -> bool:
 
 
 def output_folder(settings: Mapping[str, Any], chosen: str = "") -> str:
-    """Return the folder of a job's results, or "". `chosen`: by the user. Raises `Refused`."""
+    """Return the folder for a job's results, or "" if the job has no such folder.
+
+    `chosen` is the folder that the user has asked for. Raises `Refused` if the frames would be
+    saved outside that folder.
+    """
     path = _text_setting(settings, OUTPUT_PATH_SETTING)
     folder = chosen or _text_setting(settings, OUTPUT_ROOT_SETTING)
     if not path or is_inside(path, folder):
@@ -81,16 +85,17 @@ def output_folder(settings: Mapping[str, Any], chosen: str = "") -> str:
             f"The job saves its frames to “{path}”, which is not in the output folder “{chosen}”.",
             remedy="Choose an output folder that contains it, or none.",
         )
-    # The job's script replaces variables in braces later, so their folders differ between jobs.
+    # Variables in braces get their values later, so only the folders before the first are known.
     return posixpath.dirname(with_forward_slashes(path).partition("{")[0])
 
 
 def portable_settings(
     settings: Mapping[str, Any], output: str, checkout_paths: Mapping[str, str]
 ) -> dict[str, Any]:
-    """Return settings whose paths are valid on every machine. Raises `Refused`.
+    """Return a job's settings with `{checkout}` and `{outputs}` in place of local folders.
 
-    `output`: the output folder, or "". `checkout_paths`: places in the checkout, by path.
+    `output` is the output folder, or "". `checkout_paths` maps local paths to paths in the
+    checkout. Raises `Refused` if the path of the frames is invalid.
     """
 
     def portable(value: Any) -> Any:
@@ -106,7 +111,7 @@ def portable_settings(
     converted = {key: portable(value) for key, value in settings.items()}
     frames = _text_setting(converted, OUTPUT_PATH_SETTING)
     if frames.startswith(f"{OUTPUTS_REFERENCE}/"):
-        try:  # now, rather than after the first frame
+        try:  # An invalid path is refused now, rather than after the first frame is rendered.
             validate_file_path(frames.removeprefix(f"{OUTPUTS_REFERENCE}/"))
         except InvalidPath as error:
             remedy = "Rename the job, or choose another output folder."
@@ -115,7 +120,7 @@ def portable_settings(
 
 
 def local_path(path: str, output: str) -> str:
-    """Return a job's path as it is on the machine with the output folder `output`."""
+    """Replace `{outputs}` at the start of a job's path by the local output folder `output`."""
     if not (output and path.startswith(OUTPUTS_REFERENCE)):
         return path
     below = path.removeprefix(OUTPUTS_REFERENCE)
@@ -130,11 +135,12 @@ def _text_setting(settings: Mapping[str, Any], key: str) -> str:
 
 
 def is_shared(own: FolderView, others: Collection[FolderView]) -> bool:
-    """Return whether a machine sees the same folder as the others do under its name.
+    """Return whether this machine really sees the same shared folder as the other machines.
 
-    Where a network drive is not mounted, an empty local folder may have that name. So each machine
-    leaves a mark there, and reports which marks it sees. If no two machines agree, the one whose
-    folder was in use is right, or the one whose folder the others had before.
+    Where a network drive is not mounted, an empty local folder may have the same path. So each
+    machine leaves a mark in the folder, and reports which marks it sees. If no two machines agree,
+    the machine whose folder was in use is right. Between used folders, the right one is the folder
+    that the other machines saw earlier.
     """
     if not others or any(_are_same(own, other) for other in others):
         return True
@@ -144,12 +150,15 @@ def is_shared(own: FolderView, others: Collection[FolderView]) -> bool:
 
 
 def _are_same(one: FolderView, other: FolderView) -> bool:
-    """Return whether two machines see the same folder: marks are random."""
+    """Return whether two machines see the same folder. Marks are random, so one match suffices."""
     return not one.marks.items().isdisjoint(other.marks.items())
 
 
 def _has_left(view: FolderView, earlier: FolderView) -> bool:
-    """A drive that is lost during a task leaves a frame in the local folder, which looks used."""
+    """Return whether the machine with `view` once saw the folder of `earlier`, and has lost it.
+
+    If a drive is lost during a task, a frame lands in the local folder, which then looks used.
+    """
     return bool(view.marks) and view.marks.keys() < earlier.marks.keys()
 
 
@@ -158,15 +167,16 @@ def _was_used(view: FolderView) -> bool:
 
 
 def folders_in(texts: Iterable[str], folders: Mapping[str, str]) -> dict[str, str]:
-    """Return those of the shared folders, by name, in which a task's paths are."""
+    """Return the shared folders that contain any of a task's paths, keyed by their names."""
     texts = list(texts)
     return {name: path for name, path in folders.items() if any(is_inside(t, path) for t in texts)}
 
 
 def windows_drives_in(texts: Iterable[str]) -> list[str]:
-    """Return the drives and network shares on which a task's paths are, as on Windows.
+    """Return the Windows drives and network shares that a task's paths lie on.
 
-    Blender's relative paths also begin with two slashes, but never the path of a .blend.
+    Blender's relative paths also begin with two slashes. So such a path only counts as a share if
+    it leads to a .blend, whose path is never relative.
     """
     drives = (
         re.match(r"[A-Za-z]:[\\/]|\\\\[^\\/]+[\\/][^\\/]+|//[^/]+/[^/]+(?=/.*\.blend$)", text)
@@ -176,7 +186,10 @@ def windows_drives_in(texts: Iterable[str]) -> list[str]:
 
 
 def for_windows(value: object) -> object:
-    """Return a command's parameter with stand-ins in its paths below `{outputs}`."""
+    """Make the `{outputs}` paths in a command's parameter valid on Windows.
+
+    Characters and names that Windows forbids are replaced by stand-ins.
+    """
     if isinstance(value, list):
         return [for_windows(one) for one in value]
     if isinstance(value, str) and value.replace("\\", "/").startswith(f"{OUTPUTS_REFERENCE}/"):
@@ -185,14 +198,14 @@ def for_windows(value: object) -> object:
 
 
 def _valid_path(path: str) -> str:
-    """Return a path with stand-ins. A pattern, such as `*.png` or `f_????.png`, stays one."""
+    """Replace what Windows forbids in a path, but keep wildcards, as in `*.png` or `f_????.png`."""
     folder, _, name = path.rpartition("/")
     is_pattern = ("*" in name or "??" in name) and "#" not in name
     return f"{with_stand_ins(folder)}/{name if is_pattern else with_stand_ins(name)}"
 
 
 def path_trouble(texts: Iterable[str]) -> list[Notice]:
-    """Return why Windows may refuse a path among the parameters of a failed command."""
+    """Return a notice if a failed command has a path that Windows forbids or finds too long."""
     for path in filter(is_windows_path, texts):
         below = ntpath.splitdrive(path)[1].replace("\\", "/") or "/"
         if _valid_path(below) != below:

@@ -1,7 +1,7 @@
-"""Recognize the paths in a scene that lead to results of the jobs that its job waits for.
+"""Recognize the paths in a scene that lead to results of other jobs, which the new job waits for.
 
-A job can wait frame by frame only for sequences of which each frame reads just the file with its
-own number. Any use that is not known here may read other files.
+A job can wait frame by frame only if each of its frames reads just the file with its own number.
+Any use of a sequence that is not recognized here is assumed to read other frames, too.
 """
 
 from __future__ import annotations
@@ -31,8 +31,8 @@ from flamenco_p2p.submit.blend.file_finder import names_of_views
 from flamenco_p2p.submit.blend.scan_messages import ANY_JOB
 from flamenco_p2p.wire.submissions import Problem
 
-_IMAGE, _META, _SCENE, _SPEED = 0, 1, 2, 29  # types of strips
-_SEQUENCE: Final = 2  # the source of an image
+_IMAGE, _META, _SCENE, _SPEED = 0, 1, 2, 29  # These are Blender's types of strips.
+_SEQUENCE: Final = 2  # An image with this `source` is a sequence of files.
 _REVERSED: Final = 1 << 7
 _RETIMING: Final = (b"startstill", b"endstill", b"retiming_handle_num")
 _TIMING_PROPERTY: Final = re.compile(r"(frame|cyclic|strobe)\w*$")
@@ -40,29 +40,33 @@ _TIMING_PROPERTY: Final = re.compile(r"(frame|cyclic|strobe)\w*$")
 
 class _Found(NamedTuple):
     job: AwaitedJob
-    folder: str  # absolute
-    names: str  # a pattern for paths in it
-    first: str  # one of them, for people
+    folder: str  # This path is absolute.
+    names: str  # This regular expression matches the files' paths below `folder`.
+    first: str  # Messages show this file name as an example.
     used_by: str
 
 
 class AwaitedPaths:
-    """`found_by_name`: files that need a place, each with its folder; see `CheckoutLayout`.
+    """Collects the paths in a scene that lead to results of awaited jobs.
 
-    `other_frames`: the jobs of which a frame may read other frames than its own; with `ANY_JOB` if
-    it reads any sequence in that way.
+    `found_by_name` has pairs of a folder and an awaited file, for which `CheckoutLayout` must
+    reserve a path. `other_frames` has the ids of the jobs from which a frame may read more than the
+    file with its own number. It also has `ANY_JOB` if any sequence at all is read in that way.
     """
 
     def __init__(self, jobs: Sequence[AwaitedJob]) -> None:
         self._jobs = jobs
-        self._found: dict[_Found, bool] = {}  # whether frames need them
+        self._found: dict[_Found, bool] = {}  # A value is true if frames must wait for the files.
         self.found_by_name: list[tuple[str, str]] = []
         self.other_frames: set[str] = set()
 
     def check_frames(
         self, named: FileReference, target: str, same_frames: Callable[[], Container[object]]
     ) -> None:
-        """Note which frames the scene reads of a path in the picture; see `same_frame_paths`."""
+        """Note in `other_frames` if a path in the picture is not read strictly frame by frame.
+
+        `same_frames` returns the result of `same_frame_paths`.
+        """
         is_listed = named.kind is ReferenceKind.LISTED
         folder = target if is_listed else target.rpartition("/")[0]
         is_sequence = named.kind is ReferenceKind.FRAMES or len(named.names) > 1
@@ -71,7 +75,7 @@ class AwaitedPaths:
             self.other_frames.update([ANY_JOB] * is_sequence)
 
     def add(self, named: FileReference, target: str, used_by: str, *, shown: bool) -> bool:
-        """Note a path in a .blend; return whether one of the jobs has yet to make its files."""
+        """Note a path in a .blend; return whether an awaited job has yet to make its files."""
         if not (self._jobs and named.sure):
             return False
         folder, _, name = target.rpartition("/")
@@ -102,7 +106,8 @@ class AwaitedPaths:
     def _add(
         self, folder: str, names: Sequence[str], pattern: str, used_by: str, *, needed: bool
     ) -> bool:
-        is_text = not re.search("[\ud800-\udfff]", folder + pattern)  # as the paths of results are
+        # The paths of results are valid Unicode, so a path with undecodable bytes cannot match.
+        is_text = not re.search("[\ud800-\udfff]", folder + pattern)
         jobs = [job for job in self._jobs if is_text and job.saves_into(folder)]
         for job in jobs:
             found = _Found(job, folder, pattern, names[0], used_by)
@@ -123,7 +128,8 @@ class AwaitedPaths:
     def notes(self, *, lacks_files: bool) -> Iterator[Problem]:
         """Yield a note for each path that frames need, and that a job has yet to deliver.
 
-        `lacks_files`: the scene does, so a job of which it reads nothing may save elsewhere.
+        If the scene `lacks_files`, also yield a note for each awaited job of which it reads
+        nothing: that job may save to another folder than the artist thinks.
         """
         read = {one.job for one in self._found}
         for job in self._jobs if lacks_files else ():
@@ -139,7 +145,10 @@ class AwaitedPaths:
 
 
 def same_frame_paths(blend: Blend, visible: Iterable[int]) -> set[TextSlot]:
-    """Return the paths of sequences read frame by frame. `visible`: the rendered data-blocks."""
+    """Return the paths of the sequences from which each frame reads only its own file.
+
+    `visible` has the addresses of the data-blocks that affect the picture.
+    """
     blocks = [blend.data_blocks[address] for address in visible]
     scenes = [one for one in blocks if one.kind == b"SC"]
     if not scenes or any(_changes_time(blend, scene) for scene in scenes):
@@ -167,7 +176,7 @@ def _is_retimed(strip: BlendFileBlock) -> bool:
         strip[b"flag"] & _REVERSED
         or strip[b"strobe"] > 1
         or strip[b"speed_factor"] not in (0, 1)
-        or min(strip[b"startofs"], strip[b"endofs"]) < 0  # it holds a picture
+        or min(strip[b"startofs"], strip[b"endofs"]) < 0  # A negative offset holds a still picture.
         or any(strip[field] for field in _RETIMING)
     )
 
@@ -201,9 +210,9 @@ def _images(blend: Blend, blocks: Sequence[DataBlock], first: int, last: int) ->
 def _follows_frames(
     blend: Blend, owner: DataBlock, node: BlendFileBlock, first: int, last: int
 ) -> bool:
-    """Return whether a piece is a node that shows the file of each of these frames."""
+    """Return whether a node shows file N of its sequence in frame N, from `first` to `last`."""
     address = node[b"storage"] if blend.structure(node) == b"bNode" else None
-    # Blender 5 uses the same address in several data-blocks.
+    # Blender 5 uses the same address in several data-blocks, so only the owner is searched.
     user = next((one for one in owner.pieces if one.addr_old == address), None)
     if user is None:
         return False

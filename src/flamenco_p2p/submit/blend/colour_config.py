@@ -1,4 +1,4 @@
-"""Reads an OCIO configuration, and finds its tables."""
+"""Read an OpenColorIO configuration, and find the files of its lookup tables."""
 
 from __future__ import annotations
 
@@ -21,13 +21,14 @@ _SOURCE: Final = re.compile(
 
 class ColourConfig(Struct, frozen=True):
     text: bytes
-    files: Mapping[str, Path]  # real paths, by their places beside the configuration
+    files: Mapping[str, Path]  # This maps each table's path beside the copy to its original file.
 
 
 def read_colour_config(config: Path) -> ColourConfig:
-    """Return a configuration whose tables lie in one folder beside it. Raises `OSError`. Blocks.
+    """Read a configuration, and rewrite it to find all tables in one folder beside it.
 
     A table that does not exist is left out: Blender complains about it if the scene needs it.
+    Raises `OSError`. Blocks.
     """
     text = config.read_bytes().decode("utf-8", "surrogateescape").replace("\r\n", "\n")
     folders = [config.parent / folder for folder in _search_path(text)] or [config.parent]

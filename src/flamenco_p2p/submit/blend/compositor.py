@@ -1,4 +1,4 @@
-"""The compositor of a scene in a .blend, as `in_blender/scene/compositor` sees it."""
+"""Read a scene's compositor from a .blend, as `in_blender/scene/compositor` does inside Blender."""
 
 from __future__ import annotations
 
@@ -9,12 +9,15 @@ from blender_asset_tracer.blendfile import BlendFileBlock
 from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, list_items
 
 MUTED_NODE: Final = 512
-_USE_COMPOSITING, _EFFECT_RENDERS = 64, 1  # flags of a scene, and of an effect
+_USE_COMPOSITING, _EFFECT_RENDERS = 64, 1  # These are flags of a scene and of a compositor effect.
 _STACK: Final = b"compositor_effects"
 
 
 def trees(blend: Blend, scene: DataBlock) -> list[DataBlock]:
-    """Return the data-blocks with the trees that a render runs; before Blender 5, the scene."""
+    """Return the data-blocks that hold the compositor trees which a render runs.
+
+    Before Blender 5, the scene itself holds its tree.
+    """
     if not scene.head[(b"r", b"scemode")] & _USE_COMPOSITING:
         return []
     if scene.head.has_field(_STACK):
@@ -34,9 +37,9 @@ def unused_effects(blend: Blend, owner: DataBlock) -> list[BlendFileBlock]:
 
 
 def nodes(blend: Blend, scene: DataBlock, kind: bytes) -> list[BlendFileBlock]:
-    """Return the nodes of a kind that a render runs, also those in groups of this file."""
+    """Return the compositor nodes of a kind that a render runs, also within local node groups."""
     owners = trees(blend, scene)
-    for owner in owners:  # grows meanwhile
+    for owner in owners:  # The loop appends to this list.
         for node in _unmuted(blend, owner, b"CompositorNodeGroup"):
             if (group := blend.data_blocks.get(node[b"id"])) and group not in owners:
                 owners.append(group)
@@ -44,16 +47,16 @@ def nodes(blend: Blend, scene: DataBlock, kind: bytes) -> list[BlendFileBlock]:
 
 
 def composed_scenes(blend: Blend, scene: DataBlock) -> list[DataBlock]:
-    """Return the scenes that are rendered for a scene: itself, or those in its compositor."""
+    """Return the scenes that Blender renders for a scene: itself, or the compositor's inputs."""
     own = trees(blend, scene)
     first = blend.pieces_of(own[0], b"bNode") if own else []
     if scene.head.has_field(_STACK):
         used = [0 for node in first if node[b"idname"] == b"NodeGroupInput"]
         layers = nodes(blend, scene, b"CompositorNodeRLayers")
-    else:  # these Blenders render nothing for nodes in groups
+    else:  # Without the stack of effects, Blender renders nothing for nodes in groups.
         used, layers = [], _unmuted(blend, own[0], b"CompositorNodeRLayers") if own else []
     used += [node[b"id"] for node in layers]
-    if not first:  # also if its nodes are in another file
+    if not first:  # The scene has no nodes, or they are in another file, so it is rendered itself.
         used.append(0)
     found = (blend.data_blocks.get(address, scene) for address in used)
     return [*{one.head.addr_old: one for one in found}.values()]

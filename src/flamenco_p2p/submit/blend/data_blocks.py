@@ -23,13 +23,14 @@ from blender_asset_tracer.blendfile.iterators import dynamic_array
 
 from flamenco_p2p.farm.notices import warnings
 
-LINKED: Final = b"ID"  # a reference to a data-block in another file
+LINKED: Final = b"ID"  # A piece with this code refers to a data-block in another file.
 _DATA: Final = b"DATA"
 _FILE: Final = b"GLOB"
 _NOT_DATA_BLOCKS: Final = frozenset({b"DNA1", _FILE, b"REND", b"TEST", b"USER", b"ENDB"})
-_RAW: Final = 0  # structure number of plain bytes
-_MAX_RAW: Final = 256 * 1024  # larger than any list of pointers
-_MOST_VERSIONS: Final = 4  # whose structures are kept: a few megabytes each
+_RAW: Final = 0  # Pieces of plain bytes have this structure number.
+_MAX_RAW: Final = 256 * 1024  # Plain bytes above this size cannot be a list of pointers.
+# The structures of this many versions of Blender are cached. Each version takes a few megabytes.
+_MOST_VERSIONS: Final = 4
 
 _NOUNS: Final = {
     b"CA": "camera", b"CF": "cache file", b"GR": "collection", b"IM": "image", b"LA": "light",
@@ -40,10 +41,11 @@ _NOUNS: Final = {
 
 
 class TextSlot(NamedTuple):
-    """The place of a text in the unpacked file. `room`: its size in bytes, with the final zero.
+    """Where a text lies in the uncompressed .blend, so that a copy can get another text there.
 
-    `size_at`: the offset at which the file stores the size of a piece that consists only of this
-    text and so may grow; 0: it may not. `size_format`: how that size is written.
+    `room` is the space in bytes, including the final zero. A text that is a piece of its own may
+    grow. Then `size_at` is the offset at which the file stores the piece's size, and `size_format`
+    is the `struct` format of that size. For any other text, `size_at` is 0.
     """
 
     start: int
@@ -62,7 +64,10 @@ class _Piece(BlendFileBlock):
 
 
 class _File(BlendFile):
-    """Files of one Blender share the description of its structures, which takes longest to read."""
+    """A `BlendFile` that caches the description of Blender's structures, which is slow to read.
+
+    All files from one version of Blender have the same description.
+    """
 
     _known: ClassVar[dict[tuple[int, bool, bytes], tuple[list[Struct], dict[bytes, int]]]] = {}
 
@@ -79,12 +84,12 @@ class _File(BlendFile):
 
 
 class DataBlock(NamedTuple):
-    name: bytes  # with the two letters of its type, such as OBCube
+    name: bytes  # The name begins with two letters for the type, as in OBCube.
     pieces: list[BlendFileBlock]
 
     @property
     def head(self) -> BlendFileBlock:
-        """The data-block itself."""
+        """The first piece, which holds the data-block's own structure."""
         return self.pieces[0]
 
     @property
@@ -93,39 +98,40 @@ class DataBlock(NamedTuple):
 
     @property
     def is_linked(self) -> bool:
-        """Whether it only stands for a data-block in another file."""
+        """Whether this block is only a placeholder for a data-block in another file."""
         return bool(self.head.code == LINKED)
 
     @property
     def title(self) -> str:
-        """Its name for artists, without the letters of its type."""
+        """The name that artists see, without the two letters for the type."""
         return self.name[2:].decode(errors="replace")
 
     @property
     def label(self) -> str:
-        """Its type and name for artists: `image “wood”`."""
+        """The type and name for messages, such as `image “wood”`."""
         return f"{_NOUNS.get(self.kind, 'data')} “{self.title}”"
 
 
 class Blend:
     """An open .blend, to be used as a context manager.
 
-    A compressed one is unpacked into a temporary file. `open_scene`: the address of the scene that
-    is active when the file is opened.
+    A compressed .blend is unpacked into a temporary file. `open_scene` is the address of the scene
+    that is active when the file is opened.
     """
 
     def __init__(self, path: Path, original: Path | None = None) -> None:
-        """`original`: from where paths in it start, if `path` is a copy."""
+        """Open `path`. If that file is a copy, relative paths in it start from `original`."""
         self.path = original or path
         self._file = _File(path)
-        self._file.strict_pointer_mode = False  # production files have dangling pointers
+        self._file.strict_pointer_mode = False  # Production files have dangling pointers.
         self.version: int = self._file.header.version
         self._word = "Q" if self._file.header.pointer_size == 8 else "I"
         self._swapped = self._file.header.is_little_endian != (sys.byteorder == "little")
         self.open_scene = 0
         self.data_blocks = self._read_data_blocks()
         self._owners = sorted(self.data_blocks.values(), key=_offset)
-        self._pieces: dict[int, dict[int, BlendFileBlock]] = {}  # by their owner's offset
+        # This maps the file offset of a data-block to its pieces, by their addresses.
+        self._pieces: dict[int, dict[int, BlendFileBlock]] = {}
         self._with_pointers = self._structures_with_pointers()
         self._links: dict[int, list[tuple[BlendFileBlock, set[int]]]] = {}
 
@@ -180,7 +186,7 @@ class Blend:
                     yield text_of(path)
 
     def links(self, data_block: DataBlock) -> Sequence[tuple[BlendFileBlock, set[int]]]:
-        """Return the pieces that point to other data-blocks, with the addresses of those."""
+        """Return the pieces that point to other data-blocks, each with the target addresses."""
         key = data_block.head.addr_old
         if key not in self._links:
             addresses = self.data_blocks.keys()
@@ -194,13 +200,14 @@ class Blend:
         return self._links[key]
 
     def own_pointers(self, piece: BlendFileBlock) -> set[int]:
-        """Return the pointers of a list item, without those to its neighbours."""
+        """Return the pointers in an item of a linked list, except its `next` and `prev`."""
         return set(self._pointers(piece, 2 * self._file.header.pointer_size))
 
     def _head_size(self, piece: BlendFileBlock) -> int:
-        """Return how many bytes to skip: data-blocks begin with pointers to their neighbours.
+        """Return how many bytes at the start of a piece hold no dependencies.
 
-        References to other files consist of nothing else.
+        A data-block begins with an `ID` header, which points to its neighbours in a list. The
+        placeholder for a linked data-block consists of nothing but that header.
         """
         if piece.code == LINKED:
             return int(piece.size)
@@ -244,7 +251,7 @@ class Blend:
         return [piece for piece in data_block.pieces if self.structure(piece) == structure]
 
     def slot(self, piece: BlendFileBlock, field: bytes) -> TextSlot:
-        """Return the place of a text field, or of the text to which a pointer leads."""
+        """Return where a text field of a piece lies in the file."""
         return TextSlot(*piece.abs_offset(field))
 
     def slot_of_text(self, piece: BlendFileBlock) -> TextSlot:
@@ -261,30 +268,30 @@ def _offset(data_block: DataBlock) -> int:
 
 
 def list_items(blend: Blend, owner: BlendFileBlock, *field: bytes) -> Iterator[BlendFileBlock]:
-    """Yield the items of one of Blender's linked lists. `field`: its name in `owner`, or path."""
+    """Yield the items of one of Blender's linked lists, given the path of its field in `owner`."""
     seen: set[int] = set()
     piece = blend.follow(owner, (*field, b"first"))
-    while piece is not None and piece.addr_old not in seen:  # a damaged list may be circular
+    while piece is not None and piece.addr_old not in seen:  # A damaged list may be circular.
         seen.add(piece.addr_old)
         yield piece
         piece = blend.follow(piece, b"next")
 
 
 def array_items(piece: BlendFileBlock) -> Iterable[BlendFileBlock]:
-    """Return the structures of a piece that may have several."""
+    """Return each structure in a piece, which may hold a single structure or an array."""
     return dynamic_array(piece) if piece.count > 1 else (piece,)
 
 
 class ReferenceKind(StrEnum):
     FILE = "file"
     LIBRARY = "library"
-    FRAMES = "frames"  # the path of one frame, for all frames
+    FRAMES = "frames"  # The path names one frame, and stands for the whole sequence.
     TILES = "tiles"
-    FOLDER = "folder"  # with all its files
-    LISTED = "listed"  # some files in a folder, by name
-    BESIDE = "beside"  # a folder whose path follows from that of the .blend
-    BUILT = "built"  # a text that may be a path or its beginning, to which the scene adds the rest
-    NO_FILE = "no file"  # the former path of a library, from which other paths start
+    FOLDER = "folder"  # The path names a folder, and stands for the files in it.
+    LISTED = "listed"  # The path names a folder, and the files in it are listed by name.
+    BESIDE = "beside"  # Blender derives this folder's path, for example from that of the .blend.
+    BUILT = "built"  # The text may be a path, or the beginning of a path that the scene completes.
+    NO_FILE = "no file"  # A packed library's former path is only the start of its relative paths.
 
 
 class FileReference(NamedTuple):
@@ -292,19 +299,19 @@ class FileReference(NamedTuple):
 
     text: str
     kind: ReferenceKind = ReferenceKind.FILE
-    slot: TextSlot | None = None  # None: it cannot be changed
-    names: tuple[tuple[str, TextSlot], ...] = ()  # the files meant in a folder
-    matching: str = ""  # a pattern for their relative paths
-    views: tuple[str, ...] = ()  # the suffixes that tell the views of stereo files apart
-    tiles: tuple[int, ...] = ()  # the UDIM numbers of those that an image has
-    sure: bool = True  # it certainly is a path; otherwise only if such a file exists
-    needed: bool = True  # without the file, pictures would be wrong
-    seen: bool = True  # its absence would be noticed at all
-    is_template: bool = False  # see `in_blender/formats/path_templates`
+    slot: TextSlot | None = None  # None means that the path cannot be rewritten in a copy.
+    names: tuple[tuple[str, TextSlot], ...] = ()  # Only these files in the folder are meant.
+    matching: str = ""  # Only files whose paths in the folder match this pattern are meant.
+    views: tuple[str, ...] = ()  # These suffixes tell the views of stereo files apart.
+    tiles: tuple[int, ...] = ()  # These are the UDIM numbers of the image's tiles.
+    sure: bool = True  # If this is false, the text only counts as a path if such a file exists.
+    needed: bool = True  # Without the file, pictures would be wrong.
+    seen: bool = True  # If this is false, nobody would notice that the file is missing.
+    is_template: bool = False  # The path may have variables (`in_blender/formats/path_templates`).
 
 
 class SceneWarning(StrEnum):
-    """Problems that can be seen without looking at files."""
+    """Problems that the .blend itself shows, without a look at any other file."""
 
     UNSAVED = warnings.UNSAVED
     UNBAKED = warnings.UNBAKED
@@ -322,7 +329,7 @@ def path_in(
     kind: ReferenceKind = ReferenceKind.FILE,
     **more: Any,
 ) -> Iterator[FileReference]:
-    """Yield the path in a field, unless it is empty. `more`: fields of `FileReference`."""
+    """Yield the path in a text field, unless it is empty. `more` is passed to `FileReference`."""
     if text := text_in(block, field):
         yield FileReference(text, kind, blend.slot(block, field), **more)
 
@@ -333,6 +340,6 @@ def text_in(block: BlendFileBlock, field: bytes) -> str:
 
 
 def text_of(piece: BlendFileBlock) -> str:
-    """Return a text that is a piece of its own."""
+    """Return the content of a piece that consists only of a text."""
     value: bytes = piece.as_bytes_string()
     return value.decode(errors="surrogateescape")

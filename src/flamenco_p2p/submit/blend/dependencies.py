@@ -1,7 +1,7 @@
 """Find all files that a .blend needs, through all libraries that it links.
 
-rules/files/checkout_layout decides where the files go, `scan_child` rewrites the paths in .blend
-files. This runs in a child process, as it reads most of each .blend in plain Python.
+`rules/files/checkout_layout` decides where the files go, and `scan_child` rewrites the paths in
+.blend files. The search runs in a child process, as it reads most of each .blend in plain Python.
 """
 
 from __future__ import annotations
@@ -49,26 +49,30 @@ from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire.submissions import Problem
 
 _WITH_OWN_NAMES: Final = (ReferenceKind.FOLDER, ReferenceKind.BESIDE, ReferenceKind.BUILT)
-# Blender converts or creates data of other kinds when it opens an old library.
+# Only data-blocks of these kinds are reported if a library lacks them. Blender converts or creates
+# other kinds when it opens an old library.
 _STABLE: Final = (b"GR", b"OB", b"MA", b"WO", b"ME", b"NT", b"IM", b"LA", b"CA")
-_RUNS: Final = 16  # flag of a text: when the file is opened
+_RUNS: Final = 16  # A text with this flag runs as a script when the file is opened.
 
 
 class ResolvedReference(NamedTuple):
     named: FileReference
-    target: str  # on this machine: absolute, with slashes; of a built path, its folder
-    relative_to: str  # the .blend from which a relative path starts, mostly the one containing it
+    target: str  # This local path is absolute. For a path that the scene builds, it is the folder.
+    relative_to: str  # A relative path starts from this .blend, usually the file that contains it.
 
 
 class DependencyTracer:
-    """Finds the files that a .blend needs. Paths are absolute and have slashes.
+    """Finds the files that a .blend needs. All paths are absolute, with forward slashes.
 
-    `references`: the existing ones of each .blend; `links`: those of other files. `found_by_name`:
-    see `CheckoutLayout`. `used_by`: through what each file was found. `whole_folders`: those that
-    the artist wants to be copied with everything in them. `awaited`: results of other jobs.
-    `scene`: the one to render; "": the one with which the file opens; None: none. `device`: what it
-    needs to be rendered as it is set up. `scene_name`: of the scene to render, if there is one.
-    `builds_paths`: scripts or nodes may look for other files.
+    `scene` names the scene to render; "" is the active scene, and None means that nothing is
+    rendered. `whole_folders` are copied with everything in them. `awaited` are the jobs whose
+    results the scene may read.
+
+    After `run`, `files` has the needed files, and `used_by` says what refers to each of them.
+    `references` has, for each .blend, its paths that lead to files. `links` has the absolute paths
+    within other files, such as USD scenes. `found_by_name` is for `CheckoutLayout`. `scene_name`
+    and `device` give the rendered scene and the devices that it needs. `builds_paths` is true if
+    scripts or nodes may look for further files.
     """
 
     def __init__(
@@ -80,11 +84,13 @@ class DependencyTracer:
     ) -> None:
         self.awaited = AwaitedPaths(awaited)
         self.blendfile = blendfile
-        self.on_path: Callable[[str], None] = lambda _: None  # before it is touched
+        # This is called with each path before the disk is asked about it.
+        self.on_path: Callable[[str], None] = lambda _: None
         self.whole_folders = tuple(whole_folders)
-        self.files: dict[str, NeededFile] = {}  # without places and edits
+        self.files: dict[str, NeededFile] = {}  # The files have no places or edits yet.
         self.used_by: dict[str, str] = {}
-        self.scripts = {"job"}  # among its values; a job's own folders are for scripts
+        # These values of `used_by` stand for scripts. Folders that a job adds are for scripts, too.
+        self.scripts = {"job"}
         self.references: dict[str, list[ResolvedReference]] = defaultdict(list)
         self.links: dict[str, list[tuple[Link, str]]] = {}
         self.found_by_name: list[tuple[str, str]] = []
@@ -94,15 +100,16 @@ class DependencyTracer:
         self.device = NO_DEVICE_NEED
         self.scene_name = ""
         self.picture: Picture | None = None
-        self._uses: dict[bool, set[str]] = {False: set(), True: set()}  # by whether for a sound
+        # The key True has the paths that sounds use, and False has the paths of all other users.
+        self._uses: dict[bool, set[str]] = {False: set(), True: set()}
         self._scene = scene
         self._finder = file_finder.FileFinder(self.whole_folders, self.problems)
         self.searches = self._finder.searches
         self._traced_data_blocks: dict[str, dict[bytes, bool]] = defaultdict(dict)
         self._pending: set[str] = set()
-        self._modules: list[str] = []  # whose texts have yet to be read
+        self._modules: list[str] = []  # These Python files have yet to be searched for paths.
         self._not_in_library: dict[str, list[str]] = {}
-        self._packed: dict[str, Path] = {}  # copies of libraries that other .blend files contain
+        self._packed: dict[str, Path] = {}  # Each packed library's path maps to a temporary copy.
         self._missing = file_finder.MissingFiles(self.used_by, blendfile.rpartition("/")[0])
         self._unreadable: set[str] = set()
         self._without_content: dict[str, str] = {}
@@ -113,7 +120,8 @@ class DependencyTracer:
     def run(self, overridden: Iterable[tuple[str, bool]] = (), shown: Sequence[str] = ()) -> None:
         """Trace all dependencies. Raises `OSError`, or any exception if the .blend is damaged.
 
-        `overridden`, `shown`: see `ScanRequest`.
+        `overridden` has the paths that overrides name, each with whether it surely is a path.
+        `shown` has the names of data-blocks that overrides bring into the picture.
         """
         self._add_file(self.blendfile, "job")
         for path in paths.project_settings_files(
@@ -141,7 +149,7 @@ class DependencyTracer:
             try:
                 with Blend(self._packed.get(path, Path(path)), Path(path)) as blend:
                     self._trace_library(blend, self._traced_data_blocks[path])
-            except Exception as error:  # a damaged file can raise anything
+            except Exception as error:  # A damaged file can raise anything.
                 problem = problems.problem(
                     warnings.UNREADABLE, path, self.used_by[path], why=blend_error_text(error)
                 )
@@ -168,7 +176,7 @@ class DependencyTracer:
         return set() if self.builds_paths else self._uses[True] - self._uses[False]
 
     def _trace_library(self, blend: Blend, names: Mapping[bytes, bool]) -> None:
-        """Trace the linked data-blocks. `names`: whether each of them affects the picture."""
+        """Trace what is linked from a library. `names` tells which blocks affect the picture."""
         blocks = blend.data_blocks
         wanted = [address for address, one in blocks.items() if one.name in names]
         visible = [address for address in wanted if names[blocks[address].name]]
@@ -183,7 +191,10 @@ class DependencyTracer:
         self._trace(blend, used, visible_in_render(blend, visible))
 
     def _add_overridden(self, path: str, *, is_sure: bool) -> None:
-        """Add what an override names. It may replace any sequence that the file has."""
+        """Add the files that an override names.
+
+        If the scene uses any sequence, the override may replace it, so the path counts as one.
+        """
         kinds = {one.named.kind for some in self.references.values() for one in some}
         kind = ReferenceKind.FRAMES if ReferenceKind.FRAMES in kinds else ReferenceKind.FILE
         if any(mark in path for mark in TILE_MARKS):
@@ -220,7 +231,7 @@ class DependencyTracer:
         return ResolvedReference(named, paths.absolute(text, relative_to), relative_to)
 
     def _plain_text(self, found: FileReference, owner: str, used_by: str, *, shown: bool) -> str:
-        """Return a path without its variable parts. `owner`: the file that has it."""
+        """Return a path without its variable parts. `owner` is the .blend that contains it."""
         if found.kind is ReferenceKind.BUILT:
             return paths.split_built_path(found.text)[0]
         if not found.is_template:
@@ -234,12 +245,12 @@ class DependencyTracer:
         scenes = {a: one for a, one in blend.data_blocks.items() if one.kind == b"SC"}
         name = os.fsencode(self._scene or "")
         chosen = [a for a, data_block in scenes.items() if data_block.name[2:] == name]
-        if blend.open_scene in (chosen or scenes):  # a linked scene may have the name of another
+        if blend.open_scene in (chosen or scenes):  # A linked scene may share another scene's name.
             return [blend.open_scene]
         return chosen or list(scenes)
 
     def _trace(self, blend: Blend, addresses: Iterable[int], visible: set[int]) -> None:
-        """Trace data-blocks. `visible`: the addresses of those that affect the picture."""
+        """Add the files of the data-blocks at `addresses`. `visible` blocks affect the picture."""
         blendfile = blend.path.as_posix()
         linked: dict[bytes, dict[bytes, bool]] = defaultdict(dict)
         same_frames = cache(partial(same_frame_paths, blend, visible))
@@ -253,7 +264,7 @@ class DependencyTracer:
                 continue
             if data_block.kind == b"LI":
                 continue
-            is_text = data_block.kind == b"TX"  # notes and variants may look like paths, too
+            is_text = data_block.kind == b"TX"  # Notes and variants may look like paths, too.
             self.scripts.update([data_block.label] * is_text)
             self.builds_paths |= is_text and bool(data_block.head[b"flags"] & _RUNS)
             relative_to = blendfile if library is None else self._library_path(blend, library)
@@ -309,7 +320,7 @@ class DependencyTracer:
                     self._pending.add(path)
 
     def _unpack(self, path: str, content: bytes) -> None:
-        """Copy a library out of the file that contains it, to read it."""
+        """Copy a packed library into a temporary file, so that it can be read."""
         if path not in self._packed:
             with tempfile.NamedTemporaryFile(suffix=".blend", delete=False) as copy:
                 copy.write(content)
@@ -342,7 +353,7 @@ class DependencyTracer:
             why = self._without_content[without_content]
             self._missing.add_without_content(without_content, why, used_by, needed=named.needed)
         if self.awaited.add(named, target, used_by, shown=shown):
-            found, named = True, named._replace(sure=False)  # nothing is missing
+            found, named = True, named._replace(sure=False)  # An awaited file is not missing.
         if found:
             self.references[blendfile].append(reference)
         if named.sure:
@@ -353,7 +364,7 @@ class DependencyTracer:
         return matching
 
     def _follow_links(self, path: str, *, shown: bool) -> None:
-        """Add the files that other files than a .blend name, and those that these name."""
+        """Add the files that a file such as a USD scene or a module refers to, recursively."""
         pending = [path]
         while pending:
             path = pending.pop()
@@ -365,7 +376,7 @@ class DependencyTracer:
             self._modules += [path] if name.lower().endswith(".py") else []
             try:
                 links = list(links_in(path))
-            except OSError:  # reported when it is copied
+            except OSError:  # The error is reported when the file is copied.
                 continue
             for link in links:
                 if (target := paths.linked_path(link.text, folder)) is None:
@@ -410,7 +421,7 @@ class DependencyTracer:
         return True
 
     def add_setting(self, path: str) -> bool:
-        """Add what a setting of the job names; return whether it exists, or will."""
+        """Add the path in a job's setting; return whether it exists, or an awaited job makes it."""
         is_awaited = self.awaited.add_setting(path)
         exists = self.add(path)
         if path.lower().endswith(".py"):
@@ -419,10 +430,10 @@ class DependencyTracer:
         return exists or is_awaited
 
     def _trace_modules(self) -> None:
-        """Add the files that Python files name, beside themselves and beside the .blend."""
+        """Add the files that Python files mention, relative to each module and to the .blend."""
         while self._modules:
             module, guessed = self._modules.pop(), []
-            with suppress(OSError):  # reported when it is copied
+            with suppress(OSError):  # The error is reported when the file is copied.
                 guessed = [*dict.fromkeys(guessed_files(Path(module).read_bytes()))]
             self.scripts.add(user := f"script “{Path(module).name}”")
             for named, start in product(guessed, (self.blendfile, module)):
@@ -450,7 +461,10 @@ class DependencyTracer:
 
 
 def _start_of_search(reference: ResolvedReference) -> str | None:
-    """Return the folder from which files are found by their names; None if a path leads to them."""
+    """Return the folder from which a reference's files are looked up by name, and so keep theirs.
+
+    Returns None if the path in the .blend can be rewritten to reach renamed files.
+    """
     named, target, relative_to = reference
     if named.slot is None and named.kind is not ReferenceKind.BESIDE:
         return relative_to.rpartition("/")[0]

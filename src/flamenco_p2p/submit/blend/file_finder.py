@@ -1,4 +1,4 @@
-"""Find the files to which a path refers (one, a sequence, tiles), and report missing ones."""
+"""Find the files that a path stands for, such as frames or tiles, and report the missing files."""
 
 from __future__ import annotations
 
@@ -23,18 +23,19 @@ from flamenco_p2p.wire.submissions import Problem
 
 LARGE_BYTES: Final = 1_000_000_000
 MAX_IN_FOLDER: Final = 20_000
-MAX_UNASKED: Final = 1_000  # files in a folder into which a scene only seems to build paths
+# If a scene only seems to build paths into a folder, at most this many of its files are copied.
+MAX_UNASKED: Final = 1_000
 
-_WILDCARD_AND_END: Final = re.compile(r"\*[\w .-]+$")  # as in “*.csv”
+_WILDCARD_AND_END: Final = re.compile(r"\*[\w .-]+$")  # This matches patterns like “*.csv”.
 _LEVELS_ABOVE: Final = 3
-_MAX_SEARCHED: Final = 20_000  # files and folders
+_MAX_SEARCHED: Final = 20_000  # The search for a moved file looks at this many entries at most.
 
 
 class FileFinder:
-    """Lists each folder only once."""
+    """Expands the paths in a scene into files, and notes in `searches` where it has looked."""
 
     def __init__(self, whole_folders: Sequence[str], found_problems: list[Problem]) -> None:
-        """`whole_folders`: are copied anyway. `found_problems`: gets what people should know."""
+        """Files in `whole_folders` are copied anyway. Warnings are added to `found_problems`."""
         self._whole_folders = whole_folders
         self._problems = found_problems
         self._folders: dict[str, list[str]] = {}
@@ -43,7 +44,7 @@ class FileFinder:
     def matching_files(
         self, named: FileReference, target: str, used_by: str, *, shown: bool
     ) -> Iterator[str]:
-        """Yield the files to which a path in a .blend refers. `target`: that path, absolute."""
+        """Yield the files to which a path in a .blend refers. `target` is its absolute form."""
         folder, _, name = target.rpartition("/")
         match named.kind:
             case ReferenceKind.FILE | ReferenceKind.LIBRARY:
@@ -64,7 +65,7 @@ class FileFinder:
                 yield from self._built_files(named, target, used_by, shown=shown)
 
     def linked_files(self, target: str) -> Iterator[str]:
-        """Yield the files to which a path in a file that is no .blend refers."""
+        """Yield the files for a path in a USD, OBJ or similar file. It may name tiles or frames."""
         folder, _, name = target.rpartition("/")
         if any(mark in name for mark in file_names.TILE_MARKS):
             yield from self._numbered_files(folder, name, file_names.tile_name_pattern)
@@ -79,7 +80,7 @@ class FileFinder:
     ) -> Iterator[str]:
         """Yield the files whose paths a scene may build from the beginning of a path.
 
-        If that names only a folder, all files in it may be meant.
+        If the beginning names only a folder, all files in that folder may be meant.
         """
         rest = split_built_path(named.text)[1]
         if rest and os.path.isfile(f"{folder}/{rest}"):  # noqa: PTH113
@@ -94,7 +95,7 @@ class FileFinder:
         if any(is_inside(folder, each) for each in self._whole_folders):
             return
         if os.path.dirname(folder) == folder:  # noqa: PTH120
-            return  # the root of a disk: the text is a separator, or continues a path
+            return  # A text that leads to the root is only a separator, or part of a path.
         seen = list(islice(_files_that_start(folder, start), most))
         files = [one for one in seen if one.endswith(end)]
         is_all = len(seen) < most and (is_named or _size_of(files) < LARGE_BYTES)
@@ -102,7 +103,7 @@ class FileFinder:
             self.searches.add(Search.of("names", folder, f"{re.escape(start)}.*{re.escape(end)}"))
         if not files:
             return
-        is_script = named.slot is None  # nothing in the scene refers to it
+        is_script = named.slot is None  # Only paths that were guessed from scripts lack a slot.
         if (shown and not is_named) or (not is_all and (shown or is_script)):
             code = warnings.BUILT_PATH if is_all else warnings.FULL_FOLDER
             self._problems.append(problems.problem(code, folder, used_by))
@@ -112,9 +113,9 @@ class FileFinder:
     def _numbered_files(
         self, folder: str, name: str, pattern_of: Callable[[str], re.Pattern[str]]
     ) -> Iterator[str]:
-        """Yield the files that belong to the same sequence as `name`, spelled like it.
+        """Yield the files of the sequence that `name` belongs to, in the spelling of `name`.
 
-        Disks of Windows and macOS may list them in other case, or with other accents.
+        Disks of Windows and macOS may list the files in another case, or encode accents otherwise.
         """
         if folder not in self._folders:
             try:
@@ -134,7 +135,7 @@ class FileFinder:
 
 
 def _files_that_start(folder: str, start: str) -> Iterator[str]:
-    """Yield the files in a folder, and in its subfolders, whose paths there begin like this."""
+    """Yield the files below a folder whose relative paths begin with `start`."""
     try:
         names = sorted(os.listdir(folder))  # noqa: PTH208 -- fast
     except OSError:
@@ -154,22 +155,24 @@ def _normalized(name: str) -> str:
 
 
 class MissingFiles:
-    """Reports each missing file once, as needed if anything needs it.
+    """Collects one problem for each missing file. It blocks the job if any user needs the file.
 
-    `existing`: the paths of the files that were found. `folder`: that of the .blend to render.
-    `problems`: by path. `shown`: whether what refers to the file affects the picture.
+    `existing` has the paths of the files that were found, and `folder` contains the main .blend.
+    `problems` is keyed by path. In all methods, `shown` says whether the data-block that refers to
+    the file affects the picture.
     """
 
     def __init__(self, existing: Container[str], folder: str) -> None:
         self._existing = existing
         self._folder = folder
-        self._by_name: dict[str, dict[str, list[str]]] = {}  # for each folder that was searched
+        # For each folder that was searched, this maps file names to their paths.
+        self._by_name: dict[str, dict[str, list[str]]] = {}
         self.problems: dict[str, Problem] = {}
 
     def check(
         self, named: FileReference, target: str, used_by: str, *, shown: bool, found: bool
     ) -> None:
-        """Report what a path lacks. `found`: it leads to some files."""
+        """Report the missing files of a path. `found` says whether any of its files exist."""
         if named.kind is ReferenceKind.LISTED:
             self._add_of_strip(named, target, used_by, shown=shown)
         elif not found:
@@ -200,7 +203,7 @@ class MissingFiles:
                 self.problems[path] = problems.problem(warnings.UNBAKED, path, used_by)
 
     def _new_place(self, path: str) -> str:
-        """Return where a missing file is now; "": unknown, or there are several of its name."""
+        """Return where a missing file has moved; "" if it is not found, or found several times."""
         if place := _place_in_moved_project(path, self._folder):
             return place
         above = self._folder.rpartition("/")[0]
@@ -212,13 +215,13 @@ class MissingFiles:
         return found[0] if len(found) == 1 else ""
 
     def name_library(self, path: str, library: str) -> None:
-        """Say where the path of a moved file has to be changed: linked data is read-only."""
+        """Name the library in which a moved file's path must be fixed: linked data is read-only."""
         if library and (problem := self.problems.get(path)) and problem.found_at:
             name = library.rpartition("/")[2]
             self.problems[path] = problems.changed(problem, warnings.MOVED_IN_LIBRARY, library=name)
 
     def name_users(self, blend: Blend, visible: Iterable[int]) -> None:
-        """Name the materials that use missing images, as artists know these better."""
+        """Name the materials that use missing images, as artists know materials better."""
         users = _users_of_images(blend, visible) if self.problems else {}
         for path, problem in self.problems.items():
             if problem.used_by in users:
@@ -227,7 +230,7 @@ class MissingFiles:
     def _add_of_strip(
         self, named: FileReference, folder: str, used_by: str, *, shown: bool
     ) -> None:
-        """Report the first file that a strip lacks. Without some of its pictures, it has gaps."""
+        """Report the first file that a strip lacks. It blocks the job only if all are missing."""
         paths = [f"{folder}/{name}" for name, _ in named.names]
         missing = [path for path in paths if path not in self._existing]
         if missing:
@@ -237,7 +240,7 @@ class MissingFiles:
             self._add_view(named, folder, used_by)
 
     def _add_view(self, named: FileReference, folder: str, used_by: str) -> None:
-        """Report the first picture that one of the eyes lacks: Blender may crash without it."""
+        """Report the first missing file of a stereo view, as Blender may crash without it."""
         paths = (f"{folder}/{name}" for name in names_of_views(named))
         if path := next((path for path in paths if path not in self._existing), ""):
             self.problems.setdefault(
@@ -245,14 +248,15 @@ class MissingFiles:
             )
 
     def _add_tile(self, named: FileReference, target: str, used_by: str) -> None:
-        """Report the first tile that an image lacks, although it has others."""
+        """Report the first missing tile of an image whose other tiles exist."""
         folder, _, name = target.rpartition("/")
         paths = (f"{folder}/{file_names.tile_name(name, number)}" for number in named.tiles)
         if path := next((path for path in paths if not os.path.exists(path)), ""):  # noqa: PTH110
-            self.add(named, path, used_by, shown=True, may_have_moved=False)  # not the image
+            # The other tiles are in place, so the image has not moved.
+            self.add(named, path, used_by, shown=True, may_have_moved=False)
 
     def check_sequence(self, paths: Sequence[str], used_by: str) -> None:
-        """Report the first gap between a sequence's files; much may be missing on purpose."""
+        """Report the first gap in a sequence, unless so much is missing that it looks intended."""
         names = [file_names.split_number(path.rpartition("/")[2]) for path in paths]
         numbers = sorted({int(one.number) for one in names if one.number.isdecimal()})
         gaps = [one + 1 for one, following in pairwise(numbers) if following > one + 1]
@@ -262,7 +266,7 @@ class MissingFiles:
             self.problems.setdefault(path, problems.problem(warnings.GAP, path, used_by))
 
     def add_linked(self, path: str, used_by: str) -> None:
-        """Report a file that is named by a file other than a .blend."""
+        """Report a missing file that a USD scene or a similar file refers to."""
         self.problems.setdefault(path, problems.problem(warnings.MISSING, path, used_by))
 
     def add_without_content(self, path: str, why: str, used_by: str, *, needed: bool) -> None:
@@ -273,15 +277,17 @@ class MissingFiles:
 
 
 def _place_in_moved_project(path: str, folder: str) -> str:
-    """Return where a missing file is if its project was moved or copied as a whole; "": unknown.
+    """Return where a missing file is if its project was moved as a whole, or else "".
 
-    The end of its former path then leads to it, from the folder of the .blend or one above.
+    The end of its former path then leads to the file, from the .blend's folder or one of its
+    parents.
     """
     parts = [part for part in path.replace("\\", "/").split("/") if part]
     above = folder.split("/")
     for levels in range(min(_LEVELS_ABOVE, len(above) - 1)):
         start = "/".join(above[: len(above) - levels])
-        for first in range(1, len(parts) - (levels > 0)):  # above, a name alone says too little
+        # In a parent folder, a matching file name alone is too weak a sign.
+        for first in range(1, len(parts) - (levels > 0)):
             candidate = "/".join((start, *parts[first:]))
             if os.path.isfile(candidate):  # noqa: PTH113
                 return candidate
@@ -289,10 +295,10 @@ def _place_in_moved_project(path: str, folder: str) -> str:
 
 
 def _paths_by_name(top: str) -> dict[str, list[str]]:
-    """Return the files below a folder; of a huge one, those nearest to it."""
+    """Map file names to their paths below a folder. In a huge tree, deep files are left out."""
     found: dict[str, list[str]] = {}
     folders, left = [top], _MAX_SEARCHED
-    for folder in folders:  # grows meanwhile
+    for folder in folders:  # The loop appends to this list.
         with suppress(OSError), os.scandir(folder) as entries:
             for entry in entries:
                 if (left := left - 1) < 0:
@@ -305,7 +311,7 @@ def _paths_by_name(top: str) -> dict[str, list[str]]:
 
 
 def names_of_views(named: FileReference) -> Iterator[str]:
-    """Yield the names of the files for the other views, of which a strip names those of one."""
+    """Yield the file names of a stereo strip's other views. The strip lists only one view."""
     for name, _ in named.names if named.views else ():
         stem, ending = os.path.splitext(name)  # noqa: PTH122
         own = next((view for view in named.views if view and stem.endswith(view)), None)
@@ -321,7 +327,7 @@ def _users_of_images(blend: Blend, visible: Iterable[int]) -> dict[str, list[str
     for user in sorted((blocks[one] for one in visible), key=lambda one: one.name):
         reached = [user] if user.kind in (b"MA", b"WO", b"LA") else []
         seen: set[int] = set()
-        for data_block in reached:  # grows meanwhile
+        for data_block in reached:  # The loop appends to this list.
             for address in blend.dependencies_of(data_block) - seen:
                 seen.add(address)
                 if blocks[address].kind == b"NT":

@@ -1,7 +1,7 @@
-"""Find the file paths in a data-block, and problems that can be seen without looking at files.
+"""Find the file paths in a data-block, and problems such as simulations that are not baked.
 
-One table maps the structures that contain paths to functions that read them. Structures and fields
-have their names on the disk, which Blender never changes.
+The table `READERS` maps the structures that contain paths to functions that read them. Structures
+and fields go by their names in the file, which Blender never changes.
 """
 
 from __future__ import annotations
@@ -32,16 +32,17 @@ from flamenco_p2p.submit.blend.render_visibility import unrendered_pieces
 from flamenco_p2p.submit.blend.script_paths import guessed_files
 from flamenco_p2p.submit.blend.simulation_zones import ZONE, needs_zone
 
-_BAKED, _ON_DISK, _EXTERNAL, _BESIDE_MAIN_FILE = 1, 64, 512, 2048  # flags of a PointCache
+# These are flags of a PointCache.
+_BAKED, _ON_DISK, _EXTERNAL, _BESIDE_MAIN_FILE = 1, 64, 512, 2048
 _PACKED_BAKE: Final = 1
-_OWN_FOLDER: Final = 2  # flag of a bake
+_OWN_FOLDER: Final = 2  # A bake with this flag has its own folder.
 _BAKE_TEMPLATES_VERSION: Final = 503
-_EMITTER: Final = 0  # a type of particles
-_HAIR_DYNAMICS: Final = 4  # flag of a particle system
-_CANVAS: Final = 1  # a type of Dynamic Paint modifiers
-_ACTIVE_SURFACE: Final = 1  # flag of a surface of a canvas
-_VERTEX_SURFACE: Final = 1  # its format; the other one bakes images, and has no cache
-_BAKED_FLUID: Final = 2  # flag of a domain's cache
+_EMITTER: Final = 0  # A particle system of this type is an emitter, and no hair.
+_HAIR_DYNAMICS: Final = 4  # A particle system with this flag simulates its hair.
+_CANVAS: Final = 1  # A Dynamic Paint modifier of this type is a canvas, and no brush.
+_ACTIVE_SURFACE: Final = 1  # A surface of a Dynamic Paint canvas has this flag if it is active.
+_VERTEX_SURFACE: Final = 1  # Only surfaces of this format have a cache; the others bake images.
+_BAKED_FLUID: Final = 2  # A fluid domain has this cache flag once it is baked.
 _MUTED_WORLD, _ACTIVE_BODY = 1, 0
 
 _SEPARATORS: Final = "/\\"
@@ -55,7 +56,7 @@ _CUSTOM_CAMERA: Final = 3
 
 def file_references(blend: Blend, data_block: DataBlock) -> Iterator[Finding]:
     unrendered: set[int] | None = None
-    # Hair keeps a cloth modifier of its own, also after its dynamics were turned off.
+    # Hair keeps its own cloth modifier even after its dynamics are turned off, so that is skipped.
     systems = blend.pieces_of(data_block, b"ParticleSystem") if data_block.kind == b"OB" else ()
     cloth_of_hair = {system[b"clmd"] for system in systems}
     for piece in data_block.pieces:
@@ -87,7 +88,7 @@ def _disk_cache(blend: Blend) -> FileReference:
 
 
 def _unbaked(field: bytes, warning: SceneWarning = SceneWarning.UNBAKED) -> Reader:
-    """Read a simulation with its cache in this field."""
+    """Return a reader that warns if the simulation whose cache is in `field` is not baked."""
 
     def read(blend: Blend, block: BlendFileBlock) -> Iterator[Finding]:
         cache = blend.follow(block, field)
@@ -96,7 +97,7 @@ def _unbaked(field: bytes, warning: SceneWarning = SceneWarning.UNBAKED) -> Read
         if not flag & _BAKED:
             yield warning
         elif flag & (_ON_DISK | _BESIDE_MAIN_FILE) == _ON_DISK:
-            yield _disk_cache(blend)  # without it, nothing moves
+            yield _disk_cache(blend)  # Without the cache on disk, nothing would move.
 
     return read
 
@@ -108,7 +109,7 @@ def _rigid_bodies(blend: Blend, world: BlendFileBlock) -> Iterator[Finding]:
 
 
 def _moves_bodies(blend: Blend, world: BlendFileBlock) -> bool:
-    """Return whether a rigid body simulation moves anything. In another file, something may be."""
+    """Return whether a rigid body world has an active body. Linked members count as active."""
     collection = blend.data_blocks.get(world[b"group"])
     if collection is None or collection.is_linked:
         return collection is not None
@@ -122,7 +123,7 @@ def _moves_bodies(blend: Blend, world: BlendFileBlock) -> bool:
 
 
 def _particles(blend: Blend, system: BlendFileBlock) -> Iterator[Finding]:
-    """Read an emitter or hair. If its settings are in another file, only hair is recognised."""
+    """Check the bake of a particle system. With linked settings, only hair dynamics are found."""
     part = blend.follow(system, b"part")
     if (
         part is not None
@@ -146,7 +147,10 @@ def _dynamic_paint(blend: Blend, modifier: BlendFileBlock) -> Iterator[Finding]:
 
 
 def _fluid(blend: Blend, domain: BlendFileBlock) -> Iterator[Finding]:
-    """Read a domain. Files in its folder do not prove a bake: playing it leaves some, too."""
+    """Yield the cache folder of a fluid domain, and a warning if the fluid is not baked.
+
+    Files in the folder do not prove a bake, as playing the animation leaves files there, too.
+    """
     is_baked = bool(domain[b"cache_flag"] & _BAKED_FLUID)
     if not is_baked:
         yield SceneWarning.UNBAKED
@@ -165,7 +169,7 @@ def _ocean(blend: Blend, ocean: BlendFileBlock) -> Iterator[Finding]:
 def _node_bakes(blend: Blend, modifier: BlendFileBlock) -> Iterator[Finding]:
     default_folder = blend.follow(modifier, b"simulation_bake_directory")
     bakes = blend.follow(modifier, b"bakes")
-    if bakes is None:  # before Blender 4.1 there was only this folder
+    if bakes is None:  # Before Blender 4.1, a modifier had only the default folder.
         if (text := default_folder) is not None:
             yield FileReference(
                 text_of(text), ReferenceKind.FOLDER, blend.slot_of_text(text), sure=False
@@ -205,7 +209,7 @@ def _simulates(blend: Blend, modifier: BlendFileBlock, bake: int) -> bool:
         if node is None or node[b"idname"] != b"GeometryNodeGroup":
             return node is None or node[b"idname"] == ZONE
         tree = node[b"id"]
-    return True  # a node group in another file
+    return True  # A node group in another file may have a simulation.
 
 
 def _image(blend: Blend, image: BlendFileBlock) -> Iterator[Finding]:
@@ -224,7 +228,7 @@ def _image(blend: Blend, image: BlendFileBlock) -> Iterator[Finding]:
 
 
 def _library(blend: Blend, library: BlendFileBlock) -> Iterator[Finding]:
-    """If this file contains a library, or all it uses of it, its path only anchors other paths."""
+    """Yield a library's path. A packed library needs no file, but its paths still start there."""
     inside = library.get(b"archive_parent_library", 0) or _is_packed(library)
     kind = ReferenceKind.NO_FILE if inside else ReferenceKind.LIBRARY
     yield from path_in(blend, library, b"name", kind)
@@ -247,13 +251,13 @@ def _font(blend: Blend, font: BlendFileBlock) -> Iterator[Finding]:
 
 
 def _optional_file(blend: Blend, node: BlendFileBlock, prefix: bytes = b"") -> Iterator[Finding]:
-    """Read a structure that contains either a text or the path of a file."""
+    """Yield the path of a shader script or IES profile, unless a text block holds its content."""
     if node.get(prefix + b"mode", 0) == 1:
         yield from path_in(blend, node, prefix + b"filepath")
 
 
 def _camera(blend: Blend, camera: BlendFileBlock) -> Iterator[Finding]:
-    """Read a camera, whose lens may be a shader since Blender 5."""
+    """Yield the path of the shader of a custom camera, which exists since Blender 5."""
     if camera[b"type"] == _CUSTOM_CAMERA:
         yield from _optional_file(blend, camera, b"custom_")
 
@@ -261,7 +265,7 @@ def _camera(blend: Blend, camera: BlendFileBlock) -> Iterator[Finding]:
 def _strip(blend: Blend, sequence: BlendFileBlock) -> Iterator[Finding]:
     strip = blend.follow(sequence, b"strip")
     if strip is None or sequence[b"type"] not in (_STRIP_IMAGE, _STRIP_MOVIE):
-        return  # the sound data-block has the path of a sound
+        return  # The path of a sound strip is in its sound data-block.
     elements = blend.follow(strip, b"stripdata")
     if elements is None or not (folder := text_in(strip, b"dir")):
         return
@@ -274,7 +278,7 @@ def _strip(blend: Blend, sequence: BlendFileBlock) -> Iterator[Finding]:
         views = tuple(text_in(view, b"suffix") for view in _views(blend))
     yield FileReference(folder, ReferenceKind.LISTED, blend.slot(strip, b"dir"), names, views=views)
     if sequence[b"type"] == _STRIP_MOVIE and names:
-        # Also final renders use these time codes, which are built with the proxies.
+        # Final renders also use the time codes that Blender builds with a movie's proxies.
         proxies = f"{folder.rstrip(_SEPARATORS)}/BL_proxy/{names[0][0]}"
         yield FileReference(proxies, ReferenceKind.BESIDE, matching=r".*\.blen_tc", sure=False)
 
@@ -287,20 +291,20 @@ def _views(blend: Blend) -> Iterator[BlendFileBlock]:
 
 
 def _script(blend: Blend, text: BlendFileBlock) -> Iterator[Finding]:
-    """Read a text, which may be a script that opens or imports files beside the .blend."""
+    """Yield the files that a text block may open or import, if it is a script."""
     blocks = (blend.follow(line, b"line") for line in list_items(blend, text, b"lines"))
     lines = [one.as_bytes_string() for one in blocks if one is not None]
     yield from guessed_files(b"\n".join(lines))
 
 
 def _socket(blend: Blend, socket: BlendFileBlock) -> Iterator[Finding]:
-    """Read a text in a node's socket, which is a path in nodes that import files."""
+    """Yield the text in a node's socket if it looks like a path, as in nodes that import files."""
     if _looks_like_a_path(text_in(socket, b"value")):
         yield from path_in(blend, socket, b"value", ReferenceKind.BUILT, sure=False)
 
 
 def _property(blend: Blend, value: BlendFileBlock) -> Iterator[Finding]:
-    """Read an input of a geometry nodes modifier, which may be a path."""
+    """Yield an input of a Geometry Nodes modifier if it looks like a path."""
     name = text_in(value, b"name")
     if value[b"type"] == 0 and (name == "value" or name.startswith(("Socket_", "Input_"))):
         yield from _possible_path(blend, value, (b"data", b"pointer"))

@@ -28,10 +28,13 @@ from flamenco_p2p.system.disk import replace
 
 
 def _inventory_of(version: BlendVersion, folder: Path) -> Inventory:
-    """Raises `OSError`, also if that content is nowhere any more."""
+    """Load the saved inventory of a .blend, or make and save it.
+
+    Raises `OSError`, also if no file has the wanted content any more.
+    """
     kept = folder / version.key
     with suppress(OSError, msgspec.DecodeError):
-        os.utime(kept)  # the oldest ones are deleted
+        os.utime(kept)  # Touching the file protects it, as the oldest inventories are deleted.
         if (found := msgspec.msgpack.decode(kept.read_bytes(), type=Inventory)).format == FORMAT:
             return found
     for path in map(Path, map(os.fsdecode, version.places)):
@@ -56,13 +59,14 @@ def _sha(path: Path) -> str:
 
 def _save(path: Path, content: bytes) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
-    part = path.with_name(f"{path.name}.{os.getpid()}")  # another child may make the same
+    # The process id is in the name because another child may be saving the same file.
+    part = path.with_name(f"{path.name}.{os.getpid()}")
     part.write_bytes(content)
     replace(part, path)
 
 
 def carry_out(order: InventoryOrder) -> None:
-    """Raises `OSError`."""
+    """Make the ordered inventories, and save their comparison if asked to. Raises `OSError`."""
     folder = Path(os.fsdecode(order.folder))
     old, new = (
         {key: _inventory_of(one, folder) for key, one in files.items()}
@@ -84,8 +88,8 @@ def carry_out(order: InventoryOrder) -> None:
 
 
 def main() -> None:
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # its parent decides
-    with suppress(OSError, msgspec.DecodeError):  # the parent finds no answer
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # On Ctrl-C, the parent decides what happens.
+    with suppress(OSError, msgspec.DecodeError):  # The parent notices that the answer is missing.
         carry_out(msgspec.json.decode(sys.stdin.buffer.read(), type=InventoryOrder))
 
 

@@ -8,10 +8,11 @@ from msgspec import Struct
 
 
 class BlendVersion(Struct, frozen=True):
-    """One content of a .blend. `key`: its SHA-256 if that is known; it names the inventory.
+    """Identifies one saved state of a .blend.
 
-    `places`: where that content may still be. `status`: the size, time and inode by which it is
-    recognized there; None if only its SHA-256 tells.
+    `key` names its inventory, and is the SHA-256 of the content if that is known. `places` are the
+    paths that may still have this content. `status` has the size, time and inode that identify the
+    file there; it is None if only the SHA-256 can tell.
     """
 
     key: str
@@ -20,9 +21,10 @@ class BlendVersion(Struct, frozen=True):
 
 
 class InventoryOrder(Struct, frozen=True, kw_only=True):
-    """Keep the inventories of these files in `folder`. The others: as for `rules/changes`.
+    """Tells the child process to save the inventories of `old` and `new` in `folder`.
 
-    `answer`: the name under which to save the `SceneChanges` from `old` to `new` there.
+    If `answer` is set, the child also compares them, and saves the `SceneChanges` under that name.
+    The remaining fields are the arguments of `rules.changes.comparison.compare`.
     """
 
     folder: bytes
@@ -36,7 +38,10 @@ class InventoryOrder(Struct, frozen=True, kw_only=True):
 
 
 class SceneChanges(Struct, frozen=True, kw_only=True):
-    """`Changes` in words. `hears`: sound may reach the pictures."""
+    """The result of a comparison, as `rules.changes.comparison.Changes` put into words.
+
+    `hears` is true if the pictures may depend on sound files.
+    """
 
     frames: str = ""
     named: tuple[str, ...] = ()

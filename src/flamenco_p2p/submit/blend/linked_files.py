@@ -1,7 +1,7 @@
-"""Find the files that other files name: those of USD and OBJ, OSL includes, Python modules.
+"""Find the paths within files other than .blend files: USD, OBJ, OSL and Python.
 
-Only files that are text can be given other paths in their copies. Those of binary USD files are in
-its token table, which is compressed.
+Only text files can get other paths in their copies. A binary USD file has its paths in its token
+table, which is compressed.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _INCLUDE: Final = re.compile(rb'^[ \t]*#[ \t]*include[ \t]*["<](?P<path>[^">\n]+
 _MATERIALS: Final = re.compile(rb"^mtllib[ \t]+(?P<path>[^\r\n]*[^\s])", re.M)
 _TEXTURE: Final = re.compile(
     rb"^[ \t]*(?:map_\w+|bump|disp|decal|refl|norm)[ \t]+"
-    rb"(?:-\w+(?:[ \t]+(?:[-\d.]+|on|off))*[ \t]+)*"  # options with their values
+    rb"(?:-\w+(?:[ \t]+(?:[-\d.]+|on|off))*[ \t]+)*"  # Options may come before the path.
     rb"(?P<path>[^\r\n]*[^\s])",
     re.M,
 )
@@ -32,18 +32,20 @@ _WITH_EXTENSION: Final = re.compile(r"[^\n]*\.[A-Za-z][A-Za-z0-9]{1,5}")
 
 
 class Link(NamedTuple):
-    text: str  # the path of another file
-    start: int = -1  # its offset in this file; -1: it cannot change
+    """The path of another file, as it is written within a file."""
+
+    text: str
+    start: int = -1  # This is the path's offset in the file, or -1 if it cannot be rewritten.
     size: int = 0
-    sure: bool = False  # it certainly is a path; otherwise only if such a file exists
+    sure: bool = False  # If this is false, the text only counts as a path if such a file exists.
 
 
 def links_in(path: str) -> Iterator[Link]:
-    """Yield the paths in a file that is no .blend. Raises `OSError`."""
+    """Yield the paths within a USD, OBJ, MTL, OSL or Python file. Raises `OSError`."""
     stem, extension = os.path.splitext(path)  # noqa: PTH122 -- for speed
     if (reader := _READERS.get(extension.lower())) is None:
         return
-    if extension.lower() == ".osl":  # Blender stores the compiled shader beside it
+    if extension.lower() == ".osl":  # Blender stores the compiled shader beside its source.
         yield Link(f"{os.path.basename(stem)}.oso")  # noqa: PTH119
     with Path(path).open("rb") as file:
         yield from reader(file)
@@ -64,11 +66,11 @@ def _text(pattern: re.Pattern[bytes], *, sure: bool) -> Callable[[IO[bytes]], It
 
 
 def _python(file: IO[bytes]) -> Iterator[Link]:
-    """Yield the modules of a module, also those of its own package."""
+    """Yield the possible paths of the modules that a Python file imports."""
     code, folders = file.read(), Path(file.name).parent.parts[::-1]
     for path in imported_files(code):
         yield Link(path)
-        if (package := path.partition("/")[0]) in folders:  # its own
+        if (package := path.partition("/")[0]) in folders:  # The file lies within that package.
             yield Link("../" * (folders.index(package) + 1) + path)
         elif Path(file.name).with_name("__init__.py").exists():
             yield Link(f"../{path}")
@@ -103,7 +105,7 @@ def _crate_tokens(file: IO[bytes]) -> list[bytes]:
 
 
 def _decompress(data: bytes) -> bytes:
-    """Unpack what USD has packed with LZ4: one block, or several, each after its size."""
+    """Decompress USD's LZ4 format: a single block, or several blocks that each follow a size."""
     if not data[0]:
         return _decompress_block(data[1:])
     position, unpacked = 1, b""
@@ -141,7 +143,7 @@ def _decompress_block(data: bytes) -> bytes:
         start = len(out) - distance
         if start < 0 or not distance:
             raise ValueError("a copy of nothing")
-        while size > 0:  # the copy may overlap itself
+        while size > 0:  # The source of the copy may overlap its target.
             piece = out[start : start + size]
             out += piece
             size -= len(piece)

@@ -1,4 +1,7 @@
-"""Paths as Blender and other programs write them, and project folders. Results have slashes."""
+"""Resolve paths as Blender and other programs write them, and find the folder of a project.
+
+Returned paths have forward slashes.
+"""
 
 from __future__ import annotations
 
@@ -11,9 +14,10 @@ from typing import Final
 
 from flamenco_p2p.submit.blend.colour_config import read_colour_config
 
-VARIABLE: Final = re.compile("[{%#<*]")  # begins a place for a number or a wildcard: “f_{n}.ply”
+# These characters begin a wildcard or a placeholder for a number, as in “f_{n}.ply”.
+VARIABLE: Final = re.compile("[{%#<*]")
 _OF_A_NODE: Final = frozenset({"node.json", "raft.db"})
-# The folder of a project contains one of these.
+# A folder that contains any of these names is the root of a project.
 MARKERS: Final = (".blender_project", ".git", ".svn", ".hg", ".subversion")
 PROJECT_SETTINGS: Final = ".blender_project/project.toml"
 
@@ -21,7 +25,7 @@ PROJECT_SETTINGS: Final = ".blender_project/project.toml"
 def absolute(text: str, blendfile: str) -> str:
     """Return the absolute path for a path in a .blend.
 
-    “//” begins a path relative to the file, and two backslashes one on a server.
+    “//” begins a path relative to the .blend, and two backslashes begin a path on a server.
     """
     if text.startswith("//") or not is_absolute(text):
         text = f"{blendfile.rpartition('/')[0]}/{text.removeprefix('//')}"
@@ -38,22 +42,22 @@ def linked_path(text: str, folder: str) -> str | None:
     text = text.removeprefix("file://").replace("\\", "/")
     if "://" in text or not text.strip("/."):
         return None
-    text = re.sub(r"(\.usdz)\[.*\]$", r"\1", text)  # a file in a package
+    text = re.sub(r"(\.usdz)\[.*\]$", r"\1", text)  # A USDZ package is copied as a whole.
     path = text if is_absolute(text) else f"{folder}/{text}"
     return os.path.normpath(path).replace(os.sep, "/")
 
 
 def split_built_path(text: str) -> tuple[str, str]:
-    """Return the folder with which a built path begins, as it is written, and the rest."""
+    """Split a path that a scene completes at run time into its fixed folder and the rest."""
     end = VARIABLE.split(text)[0].replace("\\", "/").rfind("/") + 1
     return text[:end], text[end:]
 
 
 def files_below(folder: str, matching: str = "") -> Iterator[str]:
-    """Yield the files below a folder: all, or those whose relative paths match a pattern.
+    """Yield the files below a folder, or only the files whose relative paths match a pattern.
 
-    A pattern without a slash is for the folder's own files. The data folder of a node is left out:
-    it has secrets, and changes all the time.
+    A pattern without a slash is not applied to subfolders. The data folder of a node is left out,
+    because it has secrets and changes all the time.
     """
     for parent, folders, names in os.walk(folder):
         if _OF_A_NODE.issubset(names):
@@ -69,7 +73,7 @@ def files_below(folder: str, matching: str = "") -> Iterator[str]:
 
 
 def project_of(blendfile: str, markers: tuple[str, ...] = MARKERS) -> str:
-    """Return the project folder of a .blend: its nearest parent with a marker, or its own one."""
+    """Return the nearest folder above a .blend that has a marker, or else the .blend's folder."""
     folder = Path(blendfile).parent
     for each in (folder, *folder.parents):
         if any((each / marker).exists() for marker in markers):
@@ -78,7 +82,7 @@ def project_of(blendfile: str, markers: tuple[str, ...] = MARKERS) -> str:
 
 
 def project_settings_files(root: str) -> Iterator[str]:
-    """Yield the files of the settings of the project in `root`, even missing ones."""
+    """Yield a Blender project's settings file and colour configuration, even if one is missing."""
     if (config := project_colours(root)) is not None:
         yield f"{root}/{PROJECT_SETTINGS}"
     if config:
@@ -89,12 +93,15 @@ def project_settings_files(root: str) -> Iterator[str]:
 
 
 def project_colours(root: str) -> str | None:
-    """Return the file of a project's colour configuration; "" for none, None without settings."""
+    """Return the path of a Blender project's colour configuration.
+
+    Returns "" if the project's settings name none, and None if there are no readable settings.
+    """
     try:
         text = Path(root, PROJECT_SETTINGS).read_text(encoding="utf-8")
-        import tomllib  # few projects have settings
+        import tomllib  # The import is late because few projects have settings.
 
         config = str(tomllib.loads(text).get("ocio_config")).replace("{project_root}", root)
     except (OSError, ValueError):
-        return None  # Blender does not read it either
+        return None  # Blender ignores unreadable settings, too.
     return (is_absolute(config) and linked_path(config, root)) or ""

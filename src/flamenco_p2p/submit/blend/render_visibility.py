@@ -17,34 +17,36 @@ from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.submit.blend import compositor
 from flamenco_p2p.submit.blend.data_blocks import Blend, DataBlock, list_items
 
-# Flags in the file
+# These are Blender's flags, as the file stores them.
 _HIDDEN_OBJECT, _HIDDEN_COLLECTION, _EXCLUDED = 4, 8, 16
 _MODIFIER_RENDERS, _MUTED_STRIP, _MUTED_CHANNEL = 2, 32, 2
 LAYER_RENDERS, USE_SEQUENCER = 1, 1
-_EMPTY: Final = 0  # an object type; its image shows in the viewport only
+_EMPTY: Final = 0  # The image of an object of this type shows only in the viewport.
 
 _EDITOR_ONLY: Final = frozenset(
     {
-        b"Base", b"LayerCollection",  # duplicates of the collections
+        b"Base", b"LayerCollection",  # These only repeat what the collections contain.
         b"CameraBGImage", b"bPoseChannel", b"AssetMetaData",
         b"ToolSettings", b"Paint", b"Sculpt", b"VPaint", b"UvSculpt", b"GpPaint", b"GpVertexPaint",
         b"GpSculptPaint", b"GpWeightPaint", b"CurvesSculpt",
         b"IDOverrideLibrary", b"IDOverrideLibraryProperty", b"IDOverrideLibraryPropertyOperation",
-        b"MTexPoly", b"MTFace", b"TFace",  # pictures on faces, which Blender ignores since 2.80
+        b"MTexPoly", b"MTFace", b"TFace",  # Blender ignores pictures on faces since 2.80.
     }
 )  # fmt: skip
-_WITH_FORMER_TEXTURES: Final = (b"MA", b"LA", b"WO")  # since 2.80, their textures are in nodes
+# Since Blender 2.80, these data-blocks use nodes for textures, and ignore their texture slots.
+_WITH_FORMER_TEXTURES: Final = (b"MA", b"LA", b"WO")
 _MEMBERS: Final = frozenset({b"Base", b"CollectionObject", b"CollectionChild"})
-_COLLECTIONS_VERSION: Final = 280  # before Blender 2.80, scenes contained their objects directly
+_COLLECTIONS_VERSION: Final = 280  # Before Blender 2.80, scenes contained their objects directly.
 
-_SHOWN_FRAME: Final = b"flamenco_p2p_shown"  # the add-on's property
+# The add-on puts this property on the rendered frames that it opens for viewing.
+_SHOWN_FRAME: Final = b"flamenco_p2p_shown"
 _WINDOWS: Final = (b"SR", b"WS", b"WM")
 
-_ALWAYS_VERSION: Final = 500  # since Blender 5, nodes cannot be switched off
+_ALWAYS_VERSION: Final = 500  # Since Blender 5, a node tree cannot be switched off.
 
 
 def viewed_frames(blend: Blend) -> set[int]:
-    """Return the frames that the add-on has opened to look at, unless the scene uses them."""
+    """Return the images that the add-on has opened for viewing, unless the scene uses them."""
     viewed = {
         address
         for address, one in blend.data_blocks.items()
@@ -58,20 +60,21 @@ def viewed_frames(blend: Blend) -> set[int]:
 def visible_in_render(blend: Blend, start: Iterable[int]) -> set[int]:
     """Return which of these data-blocks and their dependencies affect the picture."""
     blocks = blend.data_blocks
-    # Objects of other files may use a hidden object.
+    # A hidden object in `start` still counts, because objects of other files may use it.
     first = [
         one for one in start if blocks[one].kind == b"OB" or not _is_hidden(blend, blocks[one])
     ]
     scenes = (blocks[one] for one in first if blocks[one].kind == b"SC")
     excluded = {address for scene in scenes for address in _excluded_collections(blend, scene)}
-    # Instances and other scenes show collections that these scenes' view layers exclude.
+    # An instance or another scene can show a collection that these scenes' view layers exclude.
+    # Such collections are collected here.
     shown: set[int] = set()
     found, pending = set(first), list(first)
     while pending:
         address = pending.pop()
         data_block = blocks[address]
         if data_block.kind == b"BR":
-            continue  # scenes contain brushes for painting, with their textures
+            continue  # Scenes refer to brushes for painting, whose textures are not rendered.
         unrendered = unrendered_pieces(blend, data_block)
         for piece, targets in blend.links(data_block):
             if piece.addr_old in unrendered:
@@ -84,11 +87,12 @@ def visible_in_render(blend: Blend, start: Iterable[int]) -> set[int]:
             new = targets - _for_viewport(blend, piece, structure)
             if structure == b"Object":
                 new |= _parent_cache_files(blend, piece[b"parent"])
-            # A scene contains a collection, too.
+            # A scene counts as a collection here, because it contains its master collection.
             collections = {one for one in new if blocks[one].kind in (b"GR", b"SC")}
             new_collections = set() if by_view_layer else collections - shown.union(first)
             shown |= new_collections
-            new = (new - found) | new_collections  # partly followed ones are followed again
+            # A collection that turns out to be shown is visited again, for its excluded members.
+            new = (new - found) | new_collections
             found |= new
             pending += new
     return found
@@ -110,7 +114,7 @@ def unrendered_pieces(blend: Blend, data_block: DataBlock) -> set[int]:
         elif structure.endswith(b"ModifierData"):
             if not piece.get((b"modifier", b"mode"), _MODIFIER_RENDERS) & _MODIFIER_RENDERS:
                 unrendered |= {piece.addr_old, *blend.own_pointers(piece)}
-                if structure == b"SoftbodyModifierData":  # its settings belong to the object
+                if structure == b"SoftbodyModifierData":  # The object holds a soft body's settings.
                     settings = blend.pieces_of(data_block, b"SoftBody_Shared")
                     unrendered.update(p.addr_old for p in settings)
         elif structure == b"Editing":
@@ -122,7 +126,7 @@ def unrendered_pieces(blend: Blend, data_block: DataBlock) -> set[int]:
 def muted_strips(blend: Blend, owner: BlendFileBlock, *, muted: bool) -> Iterator[int]:
     """Yield the addresses of muted strips, also if only their channel or meta strip is muted.
 
-    `muted`: the owner is muted, and so are all its strips.
+    With `muted`, the owner itself is muted, and so are all its strips.
     """
     channels = list_items(blend, owner, b"channels") if owner.has_field(b"channels") else ()
     muted_channels = {one[b"index"] for one in channels if one[b"flag"] & _MUTED_CHANNEL}
@@ -149,8 +153,8 @@ def _for_viewport(blend: Blend, piece: BlendFileBlock, structure: bytes) -> set[
 def _parent_cache_files(blend: Blend, parent: int) -> set[int]:
     """Return the cache files that move an object through its parents.
 
-    Nothing else of a parent affects the picture. A linked parent is returned itself, as its own are
-    unknown.
+    Nothing else of a parent affects the picture. A linked parent is returned itself, as its cache
+    files are unknown here.
     """
     cache_files: set[int] = set()
     visited = {0}
@@ -206,11 +210,11 @@ def _uses_nodes(blend: Blend, data_block: DataBlock) -> bool:
         return True
     if data_block.kind == b"SC":
         return bool(compositor.trees(blend, data_block))
-    return bool(head.get(b"use_nodes", 1))  # node groups have no such switch
+    return bool(head.get(b"use_nodes", 1))  # Node groups have no such switch.
 
 
 def _connected(blend: Blend, data_block: DataBlock, nodes: list[BlendFileBlock]) -> set[int]:
-    """Return the addresses of nodes that lead to an end of the tree, and of those ends."""
+    """Return the addresses of a tree's output nodes, and of all nodes that lead to them."""
     sources: dict[int, list[int]] = defaultdict(list)
     for link in blend.pieces_of(data_block, b"bNodeLink"):
         sources[link[b"tonode"]].append(link[b"fromnode"])
@@ -218,5 +222,9 @@ def _connected(blend: Blend, data_block: DataBlock, nodes: list[BlendFileBlock])
 
 
 def _is_end(node: BlendFileBlock) -> bool:
-    """The input of a zone, such as a simulation, counts too: no link leads to its output."""
+    """Return whether a node counts as an output of its tree.
+
+    The input node of a zone, such as a simulation, counts too: no link leads from it to the
+    zone's output node.
+    """
     return not node[(b"outputs", b"first")] or node.get(b"idname", b"").endswith(b"Input")

@@ -20,7 +20,7 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
 from flamenco_p2p.system.own_folders import delete_tree, make_folder
 
-MAX_LINE: Final = 64 * 1024 * 1024  # for a .blend with many edits
+MAX_LINE: Final = 64 * 1024 * 1024  # A .blend with many edits makes one very long message.
 _decoder: Final = msgspec.json.Decoder[messages.ScanMessage](messages.ScanMessage)
 
 
@@ -38,7 +38,7 @@ async def scan_blend(
 ) -> messages.ScanResult:
     """Find the files that a .blend needs. Raises `Refused` if it cannot be read.
 
-    `folder`: an existing one for temporary files. `ScanRequest` describes the other arguments.
+    `folder` is for temporary files. `ScanRequest` describes the other arguments.
     """
     request = messages.ScanRequest(
         blendfile=os.fsencode(blendfile),
@@ -73,7 +73,7 @@ async def _run_child(
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.PIPE,
         limit=MAX_LINE,
-        # For unpacked files, which a killed child cannot delete.
+        # The child unpacks into a folder that its parent deletes, as a killed child cannot.
         env={**os.environ, **dict.fromkeys(("TMPDIR", "TEMP", "TMP"), str(unpacked))},
     )
     try:
@@ -88,7 +88,7 @@ async def _run_child(
         if process.returncode is None:
             with suppress(ProcessLookupError):
                 process.kill()
-        with suppress(TimeoutError):  # a drive may hold it even so
+        with suppress(TimeoutError):  # A hung drive may delay even a kill.
             async with asyncio.timeout(drives.STOP_S):
                 await process.communicate()
 

@@ -51,7 +51,7 @@ def scan(request: messages.ScanRequest) -> Iterator[messages.ScanMessage]:
     tracer.on_path = lambda path: _announce(path.rpartition("/")[0])
     try:
         tracer.run([(_text(path), is_sure) for path, is_sure in request.overridden], request.shown)
-    except Exception as error:  # a damaged file can raise anything
+    except Exception as error:  # A damaged file can raise anything.
         yield messages.UnreadableBlend(why=blend_error_text(error))
         return
     more = [path for path in request.more if tracer.add_setting(_text(path))]
@@ -106,7 +106,7 @@ def scan(request: messages.ScanRequest) -> Iterator[messages.ScanMessage]:
 def folder_problems(
     tracer: DependencyTracer, inside: Sequence[str], code: str
 ) -> Iterator[Problem]:
-    """Yield a problem for each folder with needed files that is outside of these folders."""
+    """Yield a problem for each folder that has needed files, but is in no folder of `inside`."""
     paths_by_folder: dict[str, list[str]] = {}
     for path in sorted(tracer.files, key=lambda path: path.split("/")[:-1]):
         if not any(is_inside(path, each) for each in inside):
@@ -116,7 +116,8 @@ def folder_problems(
     for folder, paths in paths_by_folder.items():
         user = tracer.used_by[paths[0]]
         files = f"{len(paths)} files are" if paths[1:] else "A file is"
-        is_of_script = code == warnings.OUTSIDE and user in tracer.scripts  # code is not adapted
+        # Paths in scripts are not rewritten, so their files get another warning.
+        is_of_script = code == warnings.OUTSIDE and user in tracer.scripts
         own = warnings.OUTSIDE_FOR_SCRIPT if is_of_script else code
         yield problems.problem(own, folder, user, files=files)
 
@@ -170,7 +171,7 @@ class PathRewriting:
             yield from self._edits_for_text(reference.slot, relative, target)
 
     def _edits_for_links(self, path: str) -> Iterator[ByteEdit]:
-        """Yield edits for absolute paths in a file that is no .blend."""
+        """Yield the edits that make absolute paths relative, in a file such as a USD scene."""
         for link, target in self._tracer.links.get(path, ()):
             if link.start < 0:
                 name = path.rpartition("/")[2]
@@ -190,7 +191,7 @@ class PathRewriting:
     def _edits_for_text(self, slot: TextSlot, text: str, path: str) -> Iterator[ByteEdit]:
         content = text.encode() + b"\0"
         if len(content) > slot.room and slot.size_at:
-            content += bytes(-len(content) % 4)  # as Blender does it
+            content += bytes(-len(content) % 4)  # Blender pads pieces to four bytes, too.
             size = struct.pack(slot.size_format, len(content))
             yield ByteEdit(slot.size_at, len(size), size)
         elif len(content) > slot.room:
@@ -205,9 +206,10 @@ class PathRewriting:
 
 
 def main() -> None:
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C the node ends, and kills this process
-    gc.set_threshold(50_000, 2)  # the objects of a .blend are garbage only once it is closed
-    logging.disable()  # the library logs what is reported as a problem
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # On Ctrl-C, the node kills this process itself.
+    # Collect garbage rarely: the many objects of a .blend stay in use until it is closed.
+    gc.set_threshold(50_000, 2)
+    logging.disable()  # Blender Asset Tracer would log what the scan reports as problems anyway.
     Path(os.environ["TMPDIR"]).mkdir(exist_ok=True)
     request = msgspec.json.decode(sys.stdin.buffer.read(), type=messages.ScanRequest)
     for message in scan(request):

@@ -1,7 +1,7 @@
 """Messages between a node and the child process that scans a .blend.
 
-One JSON object per line. Paths are bytes, as the system has them. Files and places come one by one;
-the rest of the `ScanResult` is the last message.
+Each message is a line of JSON. Paths are bytes, as the system has them. Files and places come one
+by one, and the rest of the `ScanResult` is the last message.
 """
 
 from __future__ import annotations
@@ -21,13 +21,15 @@ ANY_JOB = "*"
 
 class ScanRequest(Struct, frozen=True, kw_only=True):
     blendfile: bytes
-    more: tuple[bytes, ...] = ()  # paths in the job's settings, needed if they exist
-    shared: tuple[bytes, ...] | None = None  # known shared folders; None: the files are copied
-    scene: str | None = ""  # the one to render; "": the one with which the file opens; None: none
-    whole_folders: tuple[bytes, ...] = ()  # to copy with everything in them
-    awaited: tuple[AwaitedJob, ...] = ()  # jobs whose results it may read
-    overridden: tuple[tuple[bytes, bool], ...] = ()  # absolute paths in overrides; True: surely one
-    shown: tuple[str, ...] = ()  # names of data-blocks that overrides bring into the picture
+    more: tuple[bytes, ...] = ()  # These paths from the job's settings are added if they exist.
+    # These are the known shared folders. None means that the job's files are copied instead.
+    shared: tuple[bytes, ...] | None = None
+    scene: str | None = ""  # "" selects the active scene, and None means that nothing is rendered.
+    whole_folders: tuple[bytes, ...] = ()  # These folders are copied with everything in them.
+    awaited: tuple[AwaitedJob, ...] = ()  # The scene may read the results of these jobs.
+    # Overrides name these absolute paths. The flag is false if the text may be no path at all.
+    overridden: tuple[tuple[bytes, bool], ...] = ()
+    shown: tuple[str, ...] = ()  # Overrides bring the data-blocks of these names into the picture.
 
 
 class ByteEdit(Struct, frozen=True, array_like=True, gc=False):
@@ -39,19 +41,19 @@ class ByteEdit(Struct, frozen=True, array_like=True, gc=False):
 
 
 class NeededFile(Struct, frozen=True, kw_only=True, tag="file", gc=False, omit_defaults=True):
-    """A file, its path in the checkout, and values that change when the file changes."""
+    """A file that a job needs, with its path in the checkout and the values that show a change."""
 
     path: bytes
     place: str
     size: int
     mtime_ns: int
     inode: int
-    changed_ms: int = 0  # see `DigestCache.lookup`
-    edits: tuple[ByteEdit, ...] = ()  # for its copy, so that it finds the other files
+    changed_ms: int = 0  # This is `st_ctime`, which reveals changes that preserve `mtime_ns`.
+    edits: tuple[ByteEdit, ...] = ()  # These edits let the file's copy find the other files.
 
     @classmethod
     def of(cls, path: Path | str, place: str, status: os.stat_result | None = None) -> NeededFile:
-        """Return a file as it is now, or was with this `status`. Raises `OSError`. Blocks."""
+        """Describe a file from `status`, or as it is now. Raises `OSError`. Blocks."""
         status = status or Path(path).stat()
         return cls(
             path=os.fsencode(path), place=place, size=status.st_size, mtime_ns=status.st_mtime_ns,
@@ -60,17 +62,18 @@ class NeededFile(Struct, frozen=True, kw_only=True, tag="file", gc=False, omit_d
 
 
 class CheckoutPlace(Struct, frozen=True, kw_only=True, tag="named"):
-    """The checkout path of the .blend, or of one of the paths in `more`."""
+    """Gives the path in the checkout for the .blend, or for a path in a setting or an override."""
 
     path: bytes
     place: str
 
 
 class Search(Struct, frozen=True, array_like=True, gc=False):
-    """A place where a new file would become one that the .blend needs.
+    """A place where the scan has looked, so that a new file there would change the job.
 
-    `pattern`: by `kind`, the name of a missing file, or a regular expression for the names in the
-    folder (with all below them), or for the paths below it (empty: all).
+    For the kind "file", `pattern` is the name of a missing file. For "names", it is a regular
+    expression for entries of the folder, and a matching subfolder counts with all its files. For
+    "below", it is a regular expression for paths below the folder; empty, it matches all.
     """
 
     kind: Literal["file", "names", "below"]
@@ -83,7 +86,10 @@ class Search(Struct, frozen=True, array_like=True, gc=False):
 
 
 class Picture(Struct, frozen=True):
-    """What all frames of a sequence must share. `pixels`: the codes of channels and depth."""
+    """The size and pixel format that all frames of a sequence must share.
+
+    `pixels` has Blender's codes for the channels and for the colour depth.
+    """
 
     size: str
     pixels: tuple[int, int]
@@ -91,18 +97,20 @@ class Picture(Struct, frozen=True):
 
 class ScanResult(Struct, tag="done"):
     files: list[NeededFile] = field(default_factory=list)
-    places: dict[str, str] = field(default_factory=dict)  # see `CheckoutPlace`
+    # This maps the local paths of the .blend, settings and overrides to paths in the checkout.
+    places: dict[str, str] = field(default_factory=dict)
     problems: list[Problem] = field(default_factory=list)
-    device: DeviceNeed = NO_DEVICE_NEED  # to render the scene as it is set up
-    scene: str = ""  # its name, if one scene was scanned
-    awaited: tuple[AwaitedFiles, ...] = ()  # the results of other jobs that it reads
-    other_frames: frozenset[str] = frozenset()  # see `AwaitedPaths`
-    libraries: tuple[str, ...] = ()  # the files that it links, also through others
+    device: DeviceNeed = NO_DEVICE_NEED  # A machine needs this to render the scene as it is set up.
+    scene: str = ""  # This is the scene's name, or "" unless exactly one scene was scanned.
+    awaited: tuple[AwaitedFiles, ...] = ()  # The scene reads these results of other jobs.
+    # From the jobs with these ids, a frame may read more than the file with its own number.
+    other_frames: frozenset[str] = frozenset()
+    libraries: tuple[str, ...] = ()  # The .blend links these files, directly or indirectly.
     searches: frozenset[Search] = frozenset()
-    saves_passes: bool = False  # it has File Output nodes
-    builds_paths: bool = False  # scripts or nodes may look for other files
-    picture: Picture | None = None  # of the scene
-    sounds: tuple[bytes, ...] = ()  # the files that only sounds use, even missing ones
+    saves_passes: bool = False  # The scene has File Output nodes.
+    builds_paths: bool = False  # Scripts or nodes may look for files that the scan has not found.
+    picture: Picture | None = None  # None means that the scene is linked, or is not rendered.
+    sounds: tuple[bytes, ...] = ()  # Only sounds use these files, which may be missing.
 
     @property
     def size_bytes(self) -> int:
@@ -115,11 +123,11 @@ class ScanResult(Struct, tag="done"):
 
 
 class UnreadableBlend(Struct, frozen=True, kw_only=True, tag="no blend"):
-    why: str  # the end of a sentence
+    why: str  # This completes the sentence "The file cannot be submitted: ...".
 
 
 class Reaching(Struct, frozen=True, tag="reaching"):
-    """The scan turns to another folder. If it falls silent, that one's drive may hang."""
+    """Announces the next folder of the scan. If the scan falls silent, that drive may hang."""
 
     folder: bytes
 

@@ -1,6 +1,6 @@
-"""What a scene needs of a machine, and why it could not be rendered or would have empty frames.
+"""Find what a scene needs of a machine, and what would make its render fail or come out empty.
 
-Blender itself reports this only when it renders: `Cannot render, no camera`.
+Blender itself reports such problems only when it renders, as with `Cannot render, no camera`.
 """
 
 from __future__ import annotations
@@ -35,24 +35,24 @@ from flamenco_p2p.wire.submissions import Problem
 
 _FORMER_ENGINES: Final = (b"", b"BLENDER_RENDER", b"BLENDER_GAME")
 _EEVEE_VERSION: Final = 280
-_GPU: Final = 1  # as Cycles' add-on numbers its devices
-_OPENIMAGEDENOISE: Final = 4  # and its denoisers
+_GPU: Final = 1  # This is a value of Cycles' setting `device`.
+_OPENIMAGEDENOISE: Final = 4  # This is a value of Cycles' setting `denoiser`.
 _DENOISERS: Final = {_OPENIMAGEDENOISE: (DENOISER,), OPTIX_DENOISER_NUMBER: (OPTIX_DENOISER,)}
-_DENOISES_BY_DEFAULT: Final = 300  # version of Blender
-_CAMERA: Final = 11  # type of an object
+_DENOISES_BY_DEFAULT: Final = 300  # Since Blender 3.0, Cycles denoises by default.
+_CAMERA: Final = 11  # An object of this type is a camera.
 _SCENE_STRIP, _SOUND_STRIP = 2, 4
-_STRIP_SHOWS_EDIT: Final = 1 << 30  # the strip shows the scene's own sequence editor
+_STRIP_SHOWS_EDIT: Final = 1 << 30  # With this flag, a scene strip shows that scene's sequencer.
 _TEXTURE_CACHE_VERSION: Final = 502
 _USE_TEXTURE_CACHE, _GENERATE_TEXTURE_CACHE = 1 << 22, 1 << 23
 _USE_BORDER, _CROP = 512, 2048
-_VIDEO, _MULTILAYER = 24, 28  # file formats
-_SEQUENCE: Final = 2  # source of an image
+_VIDEO, _MULTILAYER = 24, 28  # These are Blender's numbers for two file formats.
+_SEQUENCE: Final = 2  # An image with this `source` is a sequence of files.
 
 
 def scene_problems(blend: Blend, address: int) -> Iterator[Problem]:
     scene = blend.data_blocks[address]
     if scene.is_linked:
-        return  # in another file
+        return  # A linked scene is checked when its library is read.
     sides = [scene.head[(b"r", b"border", side)] for side in (b"xmin", b"xmax", b"ymin", b"ymax")]
     is_empty = sides[0] >= sides[1] or sides[2] >= sides[3]
     own = SceneFacts(
@@ -93,19 +93,19 @@ def only_reads_texture_cache(blend: Blend, scene: DataBlock) -> bool:
 def device_need(blend: Blend, address: int) -> DeviceNeed:
     """Return the devices that the scene at an address needs to be rendered as it is set up.
 
-    Without the denoiser, Blender leaves out the pictures of other scenes in the sequencer or the
-    compositor. So it is a secondary feature if something else is to be seen.
+    A Blender without the denoiser leaves out the pictures of other scenes in the sequencer or the
+    compositor. If the frame still shows something else, the denoiser is only a secondary feature.
     """
     scene = blend.data_blocks[address]
     if scene.is_linked:
-        return NO_DEVICE_NEED  # in another file: the machine that renders it will notice
+        return NO_DEVICE_NEED  # The settings of a linked scene are in another file.
     need = NO_DEVICE_NEED
     if strips := list(_rendered_strips(blend, scene)):
         scenes = [blend.data_blocks.get(one[b"scene"]) for one in strips]
     else:
         scenes = [*compositor.composed_scenes(blend, scene)]
         if compositor.nodes(blend, scene, b"CompositorNodeDenoise"):
-            need = DeviceNeed(features=(DENOISER,))  # without it, the node does nothing
+            need = DeviceNeed(features=(DENOISER,))  # Without the denoiser, the node does nothing.
     needs = [
         _own_device_need(blend, one) if one and not one.is_linked else NO_DEVICE_NEED
         for one in scenes
@@ -127,7 +127,8 @@ def _with_secondary_denoiser(need: DeviceNeed) -> DeviceNeed:
 
 def _own_device_need(blend: Blend, scene: DataBlock) -> DeviceNeed:
     engine = _engine(blend, scene)
-    # Add-ons from before EEVEE run in no Blender of the farm, so waiting for one is of no use.
+    # No Blender of the farm runs an engine add-on from before 2.80, so the job must not wait for
+    # such an engine. It is treated like EEVEE.
     if engine in DRAWING_ENGINES or (engine != CYCLES and blend.version < _EEVEE_VERSION):
         return DeviceNeed(eevee=True)
     if engine != CYCLES:
@@ -141,7 +142,10 @@ def _own_device_need(blend: Blend, scene: DataBlock) -> DeviceNeed:
 
 
 def _engine(blend: Blend, scene: DataBlock) -> str:
-    """Return the render engine; "": Blender chooses it. It replaces those that it had before."""
+    """Return a scene's render engine, or "" if Blender will choose one.
+
+    Blender replaces its removed engines from before 2.80 by EEVEE.
+    """
     engine: bytes = scene.head.get((b"r", b"engine"), b"")
     is_replaced = blend.version < _EEVEE_VERSION and engine in _FORMER_ENGINES
     return "BLENDER_EEVEE" if is_replaced else engine.decode(errors="replace")
@@ -159,10 +163,10 @@ def _uses_denoiser(blend: Blend, scene: DataBlock, settings: Mapping[bytes, int]
 
 
 def _cycles_settings(blend: Blend, owner: BlendFileBlock) -> Mapping[bytes, int]:
-    """Return the settings of Cycles in a scene or view layer that were ever changed."""
+    """Return the Cycles settings of a scene or view layer. Files omit settings never changed."""
     is_scene = blend.structure(owner) == b"Scene"
     for field in (b"system_properties", b"properties" if is_scene else b"id_properties"):
-        # The former exists since Blender 5.
+        # Since Blender 5, the settings of add-ons are in `system_properties`.
         group = blend.follow(owner, (b"id", field) if is_scene else field)
         items = () if group is None else list_items(blend, group, b"data", b"group")
         if (cycles := next((one for one in items if one[b"name"] == b"cycles"), None)) is not None:
@@ -187,7 +191,7 @@ def _view_facts(blend: Blend, scene: DataBlock, visited: set[int]) -> Iterator[S
         return
     for shown in compositor.composed_scenes(blend, scene):
         if not shown.is_linked:
-            # A job can choose the camera of the scene that it renders, but of no other one.
+            # A job can choose the camera of the scene that it renders, but not of other scenes.
             cameras = _camera_names(blend, shown) if {shown.head.addr_old} == visited else []
             yield _layer_facts(blend, shown, cameras)
 
@@ -227,7 +231,7 @@ def _earlier_results(blend: Blend, scene: DataBlock) -> Iterator[str]:
     for node in compositor.nodes(blend, scene, b"CompositorNodeOutputFile"):
         if (files := blend.follow(node, b"storage")) is not None:
             folder, name, *ends = _path_parts(blend, node, files)
-            saved.add(_without_number(blend, folder + name))  # with all layers
+            saved.add(_without_number(blend, folder + name))  # A multilayer file has this name.
             start = folder.rstrip(b"/\\") + b"/" + name
             saved.update(_without_number(blend, start + end) for end in ends or [b""])
     for node in compositor.nodes(blend, scene, b"CompositorNodeImage"):
@@ -240,16 +244,19 @@ def _earlier_results(blend: Blend, scene: DataBlock) -> Iterator[str]:
 
 
 def video_name(scene: DataBlock) -> str:
-    """Return the name in the output path of a scene that saves a video; all its jobs use it."""
+    """Return the file name in a scene's output path if it saves a video, or else "".
+
+    Every job of such a scene uses that name, wherever the job saves.
+    """
     is_video = not scene.is_linked and scene.head[(b"r", b"im_format", b"imtype")] == _VIDEO
     path = os.fsdecode(scene.head[(b"r", b"pic")]) if is_video else ""
     return path.replace("\\", "/").rpartition("/")[2]
 
 
 def node_paths(blend: Blend, scene: DataBlock) -> Iterator[list[str]]:
-    """Yield the folder and the parts of names of each File Output node, also those of strips."""
+    """Yield the parts of each File Output node's paths, also for the scenes in strips."""
     owners = [scene]
-    for owner in (one for one in owners if not one.is_linked):  # grows meanwhile
+    for owner in (one for one in owners if not one.is_linked):  # The loop appends to `owners`.
         used = (blend.data_blocks.get(one[b"scene"]) for one in _rendered_strips(blend, owner))
         owners += [one for one in used if one and one not in owners]
         for node in compositor.nodes(blend, owner, b"CompositorNodeOutputFile"):
@@ -258,11 +265,11 @@ def node_paths(blend: Blend, scene: DataBlock) -> Iterator[list[str]]:
 
 
 def _path_parts(blend: Blend, node: BlendFileBlock, files: BlendFileBlock) -> Iterator[bytes]:
-    """Yield a File Output node's folder, the start of its names, and the end of each."""
+    """Yield a File Output node's folder, the common start of its names, and each name's end."""
     yield from (files[b"base_path"], _text_at(blend, files, b"file_name"))
     if files[(b"format", b"imtype")] == _MULTILAYER:
-        return  # the others name its layers
-    if (items := blend.follow(files, b"items")) is not None:  # since Blender 5
+        return  # In a multilayer file, the inputs name layers instead of files.
+    if (items := blend.follow(files, b"items")) is not None:  # The field exists since Blender 5.
         yield from (_text_at(blend, item, b"name") for item in dynamic_array(items))
     for socket in list_items(blend, node, b"inputs"):
         slot = blend.follow(socket, b"storage")

@@ -1,4 +1,4 @@
-"""Guess from a script's text which files to copy for it, wherever the script is.
+"""Guess from a script's text which files to copy for it. The script is in a .blend or a file.
 
 A wrong guess does no harm: workers observe what scripts really look for (`worker/blender/reads`).
 """
@@ -15,12 +15,13 @@ _IMPORT: Final = re.compile(
     r"(?:^|[;:])[ \t]*(?:from +(\.*)([\w.]*) +)?import +(\([^)]*|[^\n;]+)", re.M
 )
 _LITERAL: Final = re.compile(rb"""([\"'])((?:(?!\1)[^\\\n])+)\1""")
-# Files at the path of frames are earlier results, as are those at the scene's own output path.
+# A script's `render.filepath` is skipped: files there are earlier results, and no inputs.
 _OUTPUT_PATH: Final = re.compile(rb"""\brender\.filepath\s*=\s*[rf]?(["'])//[^"'\n]*\1""")
-_FRAMES: Final = "render"  # the folder to which jobs save their frames, if none is chosen
+_FRAMES: Final = "render"  # Jobs save their frames into this folder by default.
 _FOLDER_NAME: Final = re.compile(r"\w[\w -]*(?:/[\w -]+)*")
 _FILE_NAME: Final = re.compile(r"(?:[A-Za-z]:/)?[^:*?<>|]*\.[A-Za-z]\w{0,7}")
-_WILDCARDS: Final = re.compile(r"\w[\w /-]*(?:/\*|\*[\w /*-]*\.[A-Za-z]\w{0,7})")  # as for glob
+# This matches the patterns that scripts pass to `glob`.
+_WILDCARDS: Final = re.compile(r"\w[\w /-]*(?:/\*|\*[\w /*-]*\.[A-Za-z]\w{0,7})")
 
 
 def guessed_files(code: bytes) -> Iterator[FileReference]:
@@ -38,7 +39,7 @@ def guessed_files(code: bytes) -> Iterator[FileReference]:
 
 
 def imported_files(code: bytes) -> Iterator[str]:
-    """Yield the paths that the modules would have which Python code imports, from its folder."""
+    """Yield each path that a module imported by `code` could have, relative to the script."""
     text = re.sub(r"#.*|\\\r?\n", "", code.decode("utf-8-sig", "replace"))
     for dots, package, names in _IMPORT.findall(text):
         for name in re.findall(r"([\w.]+|\*)(?:\s+as\s+\w+)?", names):

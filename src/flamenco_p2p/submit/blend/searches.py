@@ -1,4 +1,4 @@
-"""Which files a scanned .blend would read now, or once they exist, without opening it again."""
+"""Find out which files a scanned .blend would read now, without opening the .blend again."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def path_key(path: str | Path) -> str:
 
 
 def new_files(known: Iterable[bytes], searches: Iterable[Search]) -> Iterator[tuple[str, Search]]:
-    """Yield the files that a scan would find now, besides those that it has found. Blocks."""
+    """Yield the files that a scan would find now, except the `known` files. Blocks."""
     old = {_spelling(os.fsdecode(one)) for one in known}
     for search in searches:
         yield from ((one, search) for one in _found_by(search) if _spelling(one) not in old)
@@ -34,7 +34,7 @@ def new_files(known: Iterable[bytes], searches: Iterable[Search]) -> Iterator[tu
 def changed_reads(
     reads: Iterable[Read], blendfile: str, since_ms: int
 ) -> Iterator[tuple[str, str]]:
-    """Yield the files that scripts would find otherwise now, each with its change. Blocks."""
+    """Yield the files that scripts have read and that have changed since, with a phrase. Blocks."""
     for read in reads:
         path = absolute(read.path, Path(blendfile).as_posix())
         drives.progress(path)
@@ -49,11 +49,12 @@ def changed_reads(
         if read.pattern and len(found) < read.size:
             yield path, "has fewer files"
         elif not (read.pattern or statuses or read.is_missing) and read.path.startswith("//"):
-            yield path, "is gone"  # at an absolute path, only the worker may have had it
+            # A file at an absolute path is not reported, as only the worker may have had it.
+            yield path, "is gone"
 
 
 def read_names(files: Iterable[bytes], searches: Iterable[Search]) -> dict[str, str]:
-    """Return a regular expression for the names that a .blend reads, by their folder's key."""
+    """Map each folder's `path_key` to a regular expression for the names a .blend reads there."""
     exact = [*map(os.path.split, files)]
     exact += [(one.folder, one.pattern) for one in searches if one.kind == "file"]
     patterns = [(one.folder, one.pattern) for one in searches if one.kind == "names"]
@@ -67,7 +68,10 @@ def read_names(files: Iterable[bytes], searches: Iterable[Search]) -> dict[str, 
 
 
 def folders_read(reads: Mapping[str, str], saves: Mapping[str, Iterable[str]]) -> set[str]:
-    """Return the folders in which one of the saved names is read. `reads`: of `read_names`."""
+    """Return the folders in which one .blend reads a file that another saves.
+
+    `reads` comes from `read_names`. `saves` maps folders to the names that are saved there.
+    """
     return {
         folder
         for folder in reads.keys() & saves.keys()

@@ -1,5 +1,6 @@
-"""Find out whether a modifier needs a simulation zone: fur has one that a menu switches off.
+"""Find out whether a Geometry Nodes modifier really runs a simulation zone.
 
+Having a zone is not enough: Blender's fur, for example, has a zone that a menu switches off.
 `in_blender/scene/simulation_zones` does the same inside Blender.
 """
 
@@ -22,7 +23,7 @@ _MENU: Final = zone_nodes.MENU_SWITCH.encode()
 _SWITCHES: Final = tuple(name.encode() for name in zone_nodes.SWITCHES)
 _CHOICES: Final = (b"NodeSocketBool", b"NodeSocketMenu")
 _VALID_LINK, _MUTED_LINK = 2, 16
-_VALUE: Final = 1  # the type of a modifier's input that is no attribute
+_VALUE: Final = 1  # A modifier's input of this type is a plain value, and no attribute.
 
 
 def needs_zone(blend: Blend, modifier: BlendFileBlock) -> bool:
@@ -44,7 +45,8 @@ def _inputs(blend: Blend, modifier: BlendFileBlock) -> dict[bytes, int | None]:
     def numbers(owner: BlendFileBlock | None) -> dict[bytes, int]:
         return {name: one[(b"data", b"val")] for name, one in group(owner).items()}
 
-    if new := group(blend.follow(modifier, (b"modifier", b"system_properties"))):  # since 5.2
+    # Since Blender 5.2, the inputs are in `system_properties`.
+    if new := group(blend.follow(modifier, (b"modifier", b"system_properties"))):
         inputs = {name: numbers(one) for name, one in group(new.get(b"inputs")).items()}
         values = {k: v.get(b"value") for k, v in inputs.items() if v.get(b"type") == _VALUE}
     else:
@@ -55,7 +57,7 @@ def _inputs(blend: Blend, modifier: BlendFileBlock) -> dict[bytes, int | None]:
 
 
 def _needs(blend: Blend, address: int, given: Mapping[bytes, int | None]) -> bool:
-    """Follow the links of a node group back from its outputs."""
+    """Return whether a node group's outputs depend on a simulation zone, given its fixed inputs."""
     if (tree := blend.data_blocks.get(address)) is None or tree.is_linked:
         return tree is not None
     pieces = {one.addr_old: one for one in tree.pieces}
@@ -64,7 +66,7 @@ def _needs(blend: Blend, address: int, given: Mapping[bytes, int | None]) -> boo
         links.setdefault(link[b"tosock"], []).append(link)
     fixed = partial(_fixed, pieces=pieces, links=links, given=given, is_keyed=tree.head[b"adt"])
     nodes = [one for one in blend.pieces_of(tree, b"bNode") if one[b"idname"].endswith(_ENDS)]
-    for node in nodes:  # grows meanwhile
+    for node in nodes:  # The loop appends to this list.
         kind, inputs = node[b"idname"], list(list_items(blend, node, b"inputs"))
         if kind == ZONE:
             return True

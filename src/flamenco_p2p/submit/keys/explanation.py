@@ -29,7 +29,7 @@ from flamenco_p2p.wire.frame_explanations import ChangedBlock, FrameExplanation,
 
 _MOST_VERSIONS: Final = 20
 _MOST_BLOCKS: Final = 10
-_MOST_CHANGES: Final = 4  # of a data-block
+_MOST_CHANGES: Final = 4  # At most this many changes are named for each data-block.
 _OTHER_CAUSES: Final = (
     "The farm renders some unchanged frames as a check, and all of them if a check fails. It also "
     "renders a frame whose old file is missing or retouched, or that it had no time to compare."
@@ -56,7 +56,10 @@ class _FilesGone(_NoInputs):
 
 @dataclass(eq=False)
 class FrameQuestion:
-    """A question about a frame of a job that this machine has submitted. It raises `FarmError`."""
+    """Answers why a frame was rendered again, or what went into its key.
+
+    The job must have been submitted on this machine. The methods raise `FarmError`.
+    """
 
     _context: SubmissionContext
     _comparison: Comparison
@@ -83,7 +86,7 @@ class FrameQuestion:
             return FrameExplanation(code="no-earlier-version", sentence=sentence)
         try:
             after = await self._inputs_of(self._source)
-            # After an undone fix or a retiming, the same picture is somewhere else.
+            # After an undone fix or a retiming, another version or frame may have the same picture.
             if same := await self._known_picture(versions, after.keys):
                 return await self._as_same(frame, *same)
             before = await self._inputs_of(old)
@@ -187,7 +190,7 @@ class FrameQuestion:
     async def _known_picture(
         self, versions: Sequence[JobSource], keys: KeySet
     ) -> tuple[JobSource, int] | None:
-        """Return an earlier job and its frame whose keys are known to be these."""
+        """Return an earlier job and its finished frame with the same recorded keys, or None."""
         for old in versions[:_MOST_VERSIONS]:
             stored = await asyncio.to_thread(read_keys, self._comparison.sources, old.job_id)
             finished = (await self._comparison.finished_frames(old.job_id)).frames
@@ -199,7 +202,7 @@ class FrameQuestion:
         return None
 
     async def _known_causes(self, old: JobSource) -> list[str]:
-        """Return sentences on what keeps the farm from taking the old picture, whatever its key."""
+        """Return sentences on why the old picture could not be kept even with an equal key."""
         new, title, causes = self._source, await self._title(old), []
         if new.wanted.only_frames:
             if self._frame in listed_frames(new.wanted.only_frames):
@@ -234,7 +237,10 @@ class FrameQuestion:
         return _ONLY_LOOK
 
     async def _inputs_of(self, source: JobSource) -> _Inputs:
-        """Let Blender open a job's files. Raises `_NoInputs`."""
+        """Have Blender open a job's files, and return the frame's keys and what went into them.
+
+        Raises `_NoInputs`.
+        """
         title, blender = await self._title(source), await self._blender()
         has_store, has_failed = blender.opens_stored_files, False
         for files in await files_of(self._comparison, source, has_store=has_store):
@@ -242,7 +248,7 @@ class FrameQuestion:
                 continue
             opened = files._replace(is_earlier=source is not self._source)
             answer = await blender.ask(opened, [self._frame], limit_s=0, with_inputs=True)
-            # The artist may save while Blender reads from their folder.
+            # The artist may have saved while Blender was reading, so check the files again.
             if files.manifest or files in await files_of(self._comparison, source, has_store=False):
                 if answer and answer["obstacle"]:
                     raise _NoInputs(f"{title} has no keys because of {answer['obstacle']}.")
@@ -262,7 +268,7 @@ class FrameQuestion:
         return all(self._context.target.has_each([blob]))
 
     async def _blender(self) -> KeyBlender:
-        """Return the Blender that opens both versions, as only its own keys can be compared."""
+        """Return one Blender to open both versions, as only its own keys are comparable."""
         job = await self._comparison.farm.call(routes.FETCH_JOB, self._source.job_id)
         need = parse_need(job.blender) if job.blender else None
         find = self._context.blender_for_keys

@@ -1,4 +1,4 @@
-"""Runs a Blender that opens one version of a shot as workers do, and makes keys of its frames.
+"""Run a Blender that opens one version of a shot as workers do, and makes the keys of its frames.
 
 Keys that one Blender has made can be compared, whichever machines have rendered the frames.
 """
@@ -41,25 +41,31 @@ _LOGGED_BYTES: Final = 2000
 
 
 class ShotFiles(NamedTuple):
-    """The files of a version: stored ones with a `manifest`, else those in the artist's folder."""
+    """Where Blender finds the files of one version of a shot.
+
+    With a `manifest`, they are stored blobs. Without one, they lie in the artist's folder.
+    """
 
     source: JobSource
     blendfile: str
-    overrides: Mapping[str, Any]  # their paths fit `blendfile`
+    overrides: Mapping[str, Any]  # Paths in these overrides are valid for `blendfile`.
     manifest: Blob | None = None
-    is_earlier: bool = False  # than the version that is being submitted
+    is_earlier: bool = False  # This is true for a version that was rendered already.
 
 
 class _Setup(NamedTuple):
     checkout: str = ""
-    prefix: Sequence[str] = ()  # of the command line
-    profile: Sequence[str] = ()  # the arguments for the job's copied add-ons
+    prefix: Sequence[str] = ()  # These words go before Blender on the command line.
+    profile: Sequence[str] = ()  # These arguments load the add-ons that were copied with the job.
     variables: Mapping[str, str] = {}
 
 
 @dataclass(eq=False)
 class KeyBlender:
-    """`opening_s`: how long Blender has last needed to start and open a version."""
+    """Starts a Blender for each request, to make keys or miniatures of a version's frames.
+
+    `opening_s` is how long Blender last took to start and open a version.
+    """
 
     _program: Sequence[str]
     _context: SubmissionContext
@@ -72,7 +78,7 @@ class KeyBlender:
     async def render_miniatures(
         self, files: ShotFiles, frames: Sequence[int], limit_s: float, wanted: MiniatureRequest
     ) -> list[int]:
-        """Return the first frames, which have got a miniature; none if Blender fails."""
+        """Render small test pictures until time runs out, and return the frames that got one."""
         answer = await self.ask(files, frames, limit_s, miniatures=wanted) if frames else None
         return answer["miniatures"] if answer else []
 
@@ -85,7 +91,10 @@ class KeyBlender:
         miniatures: MiniatureRequest | None = None,
         with_inputs: bool = False,
     ) -> KeyAnswer | None:
-        """Return the keys of the first frames; None if the files are gone, or Blender fails."""
+        """Make the keys of as many `frames` as fit into `limit_s`, in the given order.
+
+        Returns None if the files are gone, or if Blender fails.
+        """
         if not self._program:
             return None
         try:
@@ -131,7 +140,8 @@ class KeyBlender:
             idle_timeout(IDLE_S) as watch,
         ):
             if process.stdin is not None:
-                process.stdin.write(b"\n")  # Blender ends with a pipe that it has read from
+                # Once Blender has read a byte, it ends when this pipe closes, as after a crash.
+                process.stdin.write(b"\n")
             watch(process.pid)
             await process.wait()
         answer = await asyncio.to_thread(read_json, Path(request["answer_path"]), KeyAnswer)
@@ -143,7 +153,11 @@ class KeyBlender:
         return answer
 
     def _opening_arguments(self, files: ShotFiles, setup: _Setup) -> list[str]:
-        """Where no worker would run the file's scripts, the artist's preferences decide."""
+        """Return the arguments with which Blender opens the file as a worker would.
+
+        If this machine's worker runs the scripts of submitted files, so does this Blender.
+        Otherwise the artist's preferences decide.
+        """
         arguments = ["-b", "--python-exit-code", "1"]
         if self._context.runs_scripts():
             arguments.append("-y")

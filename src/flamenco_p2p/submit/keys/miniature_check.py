@@ -1,6 +1,6 @@
-"""Compares miniatures of a new version's frames with those of the earlier frames that they take.
+"""Check reused frames by comparing miniatures: small, quick renders of the new and the old version.
 
-One Blender on this machine renders both, so the machines of the farm do not matter.
+One Blender on this machine renders both, so differences between the farm's machines do not matter.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from flamenco_p2p.submit.keys.search import KeySearch
 
 
 class _Group(NamedTuple):
-    """The frames that one opening of each version compares."""
+    """Identifies frames that are compared together, so that each version is opened only once."""
 
     job_id: str
     is_raw: bool
@@ -31,26 +31,30 @@ class _Group(NamedTuple):
 
 @dataclass(eq=False)
 class MiniatureCheck:
-    """One comparison. `confirmed`: frames that look the same. `differing`: one that does not."""
+    """Compares miniatures of the frames that a new version reuses with those of the originals.
+
+    After `run`, `confirmed` has the frames that look the same. `differing` is a frame that does
+    not, or None.
+    """
 
     _blender: KeyBlender
     _search: KeySearch
     _new: ShotFiles
-    _folder: Path  # for temporary files
+    _folder: Path  # Temporary files go here.
     confirmed: set[int] = field(default_factory=set)
     differing: int | None = None
 
     async def run(
         self, kept: Mapping[int, Picture], finished_again: Mapping[int, Picture], limit_s: float
     ) -> None:
-        """Compare as many frames as fit into the time, until one differs. Raises `FarmError`."""
+        """Compare frames until `limit_s` is used up or a frame differs. Raises `FarmError`."""
         groups: dict[_Group, dict[int, int]] = defaultdict(dict)
         for is_raw, pictures in ((False, kept), (True, finished_again)):
             for frame, (job_id, earlier) in pictures.items():
                 groups[_Group(job_id, is_raw)][frame] = earlier
         end_s, left = clock.steady_s() + limit_s, len(kept) + len(finished_again)
         for group, frames in sorted(groups.items(), key=lambda one: len(one[1])):
-            # Each group has its share of the time that is left, half of it for each version.
+            # Each group gets its share of the remaining time, and each version half of that share.
             share_s = (end_s - clock.steady_s()) * len(frames) / left
             left -= len(frames)
             rendering_s = share_s / 2 - self._blender.opening_s
@@ -58,7 +62,10 @@ class MiniatureCheck:
                 await self._compare(group, frames, rendering_s)
 
     async def _compare(self, group: _Group, frames: Mapping[int, int], limit_s: float) -> None:
-        """`frames`: each with its earlier number. `limit_s`: for each version."""
+        """Render and compare the miniatures of one group, with `limit_s` for each version.
+
+        `frames` maps each new frame number to the number of its earlier picture.
+        """
         old = next(iter(await self._search.files_of(group.job_id)), None)
         if old is None:
             return

@@ -1,4 +1,4 @@
-"""Makes the keys of a new version and the missing ones of earlier versions, while that pays."""
+"""Make keys of a new version, and missing keys of earlier versions, while that saves time."""
 
 from __future__ import annotations
 
@@ -27,10 +27,11 @@ _FAILED: Final = "a missing or failing Blender on the submitting machine"
 
 @dataclass(eq=False)
 class KeySearch:
-    """One search. `keys`: those of the new version. `obstacle`: what prevents them, or "".
+    """Looks for frames of a new version whose keys match frames of earlier versions.
 
-    `pixels`: the format of its frames, once there are keys. `needs_earlier_frames`: the obstacle is
-    that, which comparing files does not notice.
+    After `run`, `keys` has the new version's keys, and `pixels` the format of its frames. If there
+    are no keys, `obstacle` says why. `needs_earlier_frames` is true if the reason is that frames
+    depend on the frames before them, which comparing files does not notice.
     """
 
     _blender: KeyBlender
@@ -44,11 +45,12 @@ class KeySearch:
     pixels: PixelFormat | None = None
     _can_finish_again: bool = False
     _stamps: dict[int, dict[str, str]] = field(default_factory=dict)
-    _made: dict[str, StoredKeys] = field(default_factory=dict)  # on this machine, by job
-    _given_up: set[str] = field(default_factory=set)  # jobs that get no more keys
+    # This maps the id of each earlier job to the keys that this machine has made for it.
+    _made: dict[str, StoredKeys] = field(default_factory=dict)
+    _given_up: set[str] = field(default_factory=set)  # No more keys can be made for these jobs.
 
     async def run(self) -> None:
-        """Raises `FarmError`."""
+        """Make keys until all frames are matched or the time is used up. Raises `FarmError`."""
         if not self._versions:
             return
         for job_id in (one.source.job_id for one in self._versions):
@@ -73,7 +75,7 @@ class KeySearch:
                     break
 
     def origins(self) -> list[Origin]:
-        """Return where the frames can come from whose keys are known."""
+        """Return the earlier job and frame for each new frame whose picture exists already."""
         return [
             Origin(frame, *picture, {} if picture.frame == frame else self._stamps[frame])
             for frame, picture in sorted((self.for_video() | self._same_files()).items())
@@ -87,7 +89,7 @@ class KeySearch:
         return {frame: picture for frame, picture in found.items() if frame not in same}
 
     def raw_passes(self) -> dict[int, tuple[str, FinishedFrame]]:
-        """Return the frames that a machine has raw passes for, each with its job and old frame."""
+        """Map each frame that can be made from stored raw passes to their job and earlier frame."""
         return self._same_renders(lambda one: one.has_raw_passes)
 
     def lacking_raw_passes(self) -> set[int]:
@@ -117,7 +119,7 @@ class KeySearch:
         return {frame: (job, finished[job][old]) for frame, (job, old) in found.items()}
 
     def compared_frames(self, job_id: str) -> dict[int, bool]:
-        """Return the frames that have a key now and in an earlier job, and whether it is equal."""
+        """Map each frame that has a key in both versions to whether the two keys are equal."""
         return {
             frame: keys.of_file == self.keys[frame].of_file
             for version in self._versions
@@ -132,7 +134,7 @@ class KeySearch:
         return await files_of(self._comparison, source, has_store=self._blender.opens_stored_files)
 
     def frame_s(self) -> float:
-        """Return the mean render time of the last version that has rendered anything."""
+        """Return the mean render time of a frame in the last version that has rendered any."""
         for version in self._versions:
             rendered = (one for one in version.finished.frames if not one.is_finished_again)
             if times := [one.took_ms for one in rendered if one.took_ms]:
@@ -155,7 +157,10 @@ class KeySearch:
         return rules.known_pictures(chosen(self.keys), earlier, self._stamps)
 
     def _keys_of(self, version: Version) -> dict[int, KeySet]:
-        """The key that a worker has recorded is that of the file which it has really opened."""
+        """Return an earlier version's keys that can be compared with the new keys.
+
+        Keys that workers have recorded win, as they describe the file that was really opened.
+        """
         own = (one.key for one in version.finished.frames if one.key)
         recorded = {one.frame: one.keys for one in own if one.maker == self.maker}
         made = self._made[version.source.job_id].of_maker(self.maker)
@@ -163,7 +168,7 @@ class KeySearch:
         return {**usable, **rules.comparable_keys(recorded, self.keys.values())}
 
     async def _add_new_keys(self, limit_s: float) -> bool:
-        """Make keys of the new version; return whether it has lacked any."""
+        """Make more keys of the new version; return False if no key was missing."""
         if not (frames := self._new.source.frames - self.keys.keys()):
             return False
         answer = await self._blender.ask(self._new, rules.spread_order(frames), limit_s)
@@ -178,7 +183,10 @@ class KeySearch:
         return True
 
     async def _begin_side_by_side(self, last: Version, limit_s: float) -> None:
-        """Make keys of both versions at once if that is needed: evaluation mostly uses one core."""
+        """Make keys of the new and the last version in parallel, if memory allows.
+
+        This saves time because Blender evaluates a scene mostly on one core.
+        """
         finished = last.finished.frames
         known = {*self._made[last.source.job_id].keys, *(one.frame for one in finished if one.key)}
         peak_bytes = max(one.peak_bytes for one in finished)
@@ -190,7 +198,7 @@ class KeySearch:
                     group.create_task(self._make_keys_of(last, frames, limit_s))
 
     async def _add_keys_of(self, version: Version, limit_s: float) -> bool:
-        """Make keys that an earlier version lacks, if they can help; return whether any came."""
+        """Make an earlier version's missing keys if they can help; return whether any were made."""
         job_id, frames = version.source.job_id, version.as_submitted - self._keys_of(version).keys()
         if not frames or job_id in self._given_up or len(self._found()) == len(self.keys):
             return False
@@ -209,13 +217,16 @@ class KeySearch:
         return False
 
     async def is_unchanged(self, files: ShotFiles) -> bool:
-        """The artist may save while Blender reads from their folder."""
+        """Return whether a version's files are still as that version has rendered them.
+
+        The artist may save while Blender reads from their folder.
+        """
         if files.manifest is not None:
             return True
         return files in await files_of(self._comparison, files.source, has_store=False)
 
 
 def _countdown(allowed_s: Callable[[], float]) -> Callable[[], float]:
-    """Return a function for the time that is left from now on, of an allowance that may grow."""
+    """Start a countdown, and return a function for the seconds left. The allowance may grow."""
     began_s = clock.steady_s()
     return lambda: allowed_s() - (clock.steady_s() - began_s)

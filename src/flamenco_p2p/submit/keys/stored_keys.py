@@ -1,6 +1,6 @@
-"""The keys that this machine has made for its jobs. They lie beside the `job_sources`.
+"""Store the frame keys that this machine has made for its jobs, beside the `job_sources`.
 
-They are a cache: lost ones are made again from the job's files. All functions block.
+This is only a cache: lost keys are made again from the job's files. All functions block.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The earlier versions whose pictures or raw passes a submission may take, and their files."""
+"""Find the earlier versions whose pictures or raw passes a new job may reuse, and their files."""
 
 from __future__ import annotations
 
@@ -27,17 +27,21 @@ from flamenco_p2p.wire.submissions import SubmissionWanted
 class Version(NamedTuple):
     source: JobSource
     finished: FinishedFrames
-    as_submitted: set[int]  # the frames for which keys can be made from its files
-    has_pictures: bool  # that the new version could keep; else it only has raw passes
+    as_submitted: set[int]  # These frames show the submitted files, so keys of those files apply.
+    has_pictures: bool  # If this is false, a new version can reuse only the raw passes.
 
 
 async def versions_for_keys(comparison: Comparison, new: JobSource, most: int) -> list[Version]:
-    """Return them, the newest first. One series of Blender has rendered all. Raises `FarmError`."""
+    """Return up to `most` earlier versions whose frames a new job might reuse. Raises `FarmError`.
+
+    Jobs of the same .blend come first, the newest first. All of the returned versions were
+    rendered by the same series of Blender.
+    """
     if not _can_have_keys(new):
         return []
     jobs = await comparison.jobs_of_numbered_files(new.wanted.blendfile)
     found: list[Version] = []
-    # Other numbers may be other shots, so the file's own jobs come first.
+    # A file with another number in its name may be another shot, so this file's jobs come first.
     for old in sorted(jobs, key=lambda one: not one.is_its_blend(new.wanted.blendfile)):
         if not (_renders_alike(old, new) and await _still_counts(comparison, old)):
             continue
@@ -61,14 +65,21 @@ async def _still_counts(comparison: Comparison, old: JobSource) -> bool:
 async def _has_pictures_for(
     comparison: Comparison, old: JobSource, new: JobSource, jobs: list[JobSource]
 ) -> bool:
-    """The farm does not notice if another job replaces the frames in a shared folder."""
+    """Return whether an earlier job's pictures have the right form, and were not overwritten.
+
+    The farm does not notice if another job replaces the frames in a shared folder.
+    """
     if not has_same_files(old.job["settings"], new.job["settings"]):
         return False
     return bool(old.output) or not await comparison.replaced(old, jobs)
 
 
 def _can_have_keys(source: JobSource) -> bool:
-    """Other job types may do more than render, and awaited results are not among the files."""
+    """Return whether keys can describe a job's frames.
+
+    Other job types may do more than render. A job that waits for another job may read results
+    that are not among its files yet.
+    """
     return source.job.get("type") == DEFAULT_JOB_TYPE and not awaited_ids(source.job)
 
 
@@ -81,7 +92,11 @@ def _renders_alike(old: JobSource, new: JobSource) -> bool:
 
 
 def _has_usable_frames(old: JobSource, finished: FinishedFrames, new: JobSource) -> bool:
-    """A file may have been saved since by the newer Blender that has rendered it."""
+    """Return whether an earlier job has proved frames, made by a Blender that suits the new job.
+
+    The files may need different Blenders: the artist may have saved the new file with the newer
+    Blender that rendered the old one.
+    """
     need = new.job.get("blender", {})
     if finished.blender and tuple(map(int, finished.blender.split("."))) < KEYS_SINCE:
         return False
@@ -90,7 +105,10 @@ def _has_usable_frames(old: JobSource, finished: FinishedFrames, new: JobSource)
 
 
 def files_of_new(wanted: SubmissionWanted, job: dict[str, Any], *, has_store: bool) -> ShotFiles:
-    """Return the files of a job that is about to be submitted. `has_store`: this is a node."""
+    """Return where Blender finds the files of a job that is about to be submitted.
+
+    `has_store` is true in a node, which can open the stored copies.
+    """
     source, stored = JobSource.of_request(wanted), job.get("storage", {}).get("files")
     if not (has_store and stored):
         return ShotFiles(source, wanted.blendfile, source.overrides)
@@ -99,7 +117,7 @@ def files_of_new(wanted: SubmissionWanted, job: dict[str, Any], *, has_store: bo
 
 
 async def files_of(comparison: Comparison, old: JobSource, *, has_store: bool) -> list[ShotFiles]:
-    """Return where a job's files may still be as it has rendered them. Raises `FarmError`."""
+    """Return each place that may still have a job's files as rendered. Raises `FarmError`."""
     changed = await comparison.changed_files(old)
     main = old.blends.get("")
     others_changed = any(not old.is_its_blend(path) for path in changed)
@@ -124,7 +142,7 @@ async def files_of(comparison: Comparison, old: JobSource, *, has_store: bool) -
 
 
 def _file_with(comparison: Comparison, blendfile: str, sha: str) -> str:
-    """Return the .blend if it has some content, or Blender's backup of it, or "". Blocks."""
+    """Return the .blend or its `.blend1` backup, whichever has the digest `sha`, or "". Blocks."""
     for path in (blendfile, f"{blendfile}1"):
         with suppress(OSError):
             if comparison.sources.digest(present_version(os.fsencode(path))) == sha:

@@ -31,7 +31,10 @@ _OF_SOUND: Final = ("sequence_editor.", "audio_")
 
 
 def read_inventory(path: Path) -> Inventory:
-    """Blocks. Raises `OSError`; what is no readable .blend gets one that proves nothing."""
+    """Read the inventory of a .blend. Raises `OSError`. Blocks.
+
+    A damaged file gets an inventory that proves nothing, unless the file stays exactly the same.
+    """
     with path.open("rb") as file:
         try:
             return _Reader(pieces.read(file)).inventory()
@@ -47,7 +50,8 @@ class _Reader:
         self._keys = _keys_of(file)
         self._scenes: dict[str, Scene] = {}
         self._actions: list[dict[str, Curve]] = []
-        self._indexes: dict[tuple[str, int, int], int] = {}  # many blocks may play one action
+        # Many blocks may play one action, which is stored once. This has its index in `_actions`.
+        self._indexes: dict[tuple[str, int, int], int] = {}
         self._players = {
             address: [
                 Player(file, one, each)
@@ -110,7 +114,8 @@ class _Reader:
             self._scenes[self._keys[block.address]] = self._take_scene(block, of_sound)
             if block.head["r.scemode"] & _SINGLE_LAYER:
                 roots.append(self._file.settings["cur_view_layer"])
-        keys = self._players.get(block.head["key"], ())  # overrides count these as part of a mesh
+        # A library override treats the shape keys as part of their mesh.
+        keys = self._players.get(block.head["key"], ())
         replaced = {f"shape_keys.{path}" for one in keys for path in one.replaced}
         drop_ignored_parts(self._file, block, players[0].replaced | replaced)
         digest, uses = digest_of(block.pieces, roots, self._keys)
@@ -130,7 +135,10 @@ class _Reader:
         return curves
 
     def _take_scene(self, block: DataBlock, of_sound: list[Channel]) -> Scene:
-        """Take out of a scene what leaves its pictures as they are."""
+        """Move the range, current frame, output and sound out of a scene's digest into a `Scene`.
+
+        A change of these settings leaves the pictures as they are.
+        """
         head, editor = block.head, block.head.follow("ed")
         strips, sounds = digest_of(
             block.pieces, [editor["seqbase.first"] if editor else 0], self._keys
@@ -166,6 +174,6 @@ def _keys_of(file: File) -> dict[int, str]:
     for address, block in file.blocks.items():
         library = file.blocks.get(block.head["lib" if block.is_linked else "id.lib"])
         key = f"{block.name}\n{library.head.text('name')}" if library else block.name
-        while keys.setdefault(key, address) != address:  # a library may be packed several times
+        while keys.setdefault(key, address) != address:  # A library may be packed several times.
             key += "\n"
     return {address: key for key, address in keys.items()}

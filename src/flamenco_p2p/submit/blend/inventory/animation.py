@@ -13,7 +13,8 @@ from flamenco_p2p.submit.blend.inventory.digests import digest_of
 from flamenco_p2p.submit.blend.inventory.ignored_fields import ignored_bits
 from flamenco_p2p.submit.blend.inventory.pieces import DataBlock, File, Piece
 
-# Properties that set one field and nothing else: name=field*items, or name=field&bit.
+# Each of these properties sets one field and nothing else. An entry reads name=field*items for an
+# array, or name=field&bit for a flag.
 _TABLE: Final = {
     "Object": "location=loc*3 rotation_euler=rot*3 rotation_quaternion=quat*4 scale=size*3 "
     "delta_location=dloc*3 delta_rotation_euler=drot*3 delta_scale=dscale*3 color=col*4 "
@@ -61,19 +62,21 @@ _LISTS: Final = {
 _NAME: Final = r'"((?:[^"\\]|\\.)*)"'
 _STEP: Final = re.compile(rf"({'|'.join(_LISTS)})\[(?:{_NAME}|(\d+))\]\.?(.+)")
 _CUSTOM: Final = re.compile(rf"\[{_NAME}\]|properties\.(inputs\.\w+\.value)")
-_NUMBER_SIZES: Final = {1: 4, 2: 4, 8: 8, 10: 1}  # by the type of a custom property
+# This maps the type number of a custom property to its size in bytes.
+_NUMBER_SIZES: Final = {1: 4, 2: 4, 8: 8, 10: 1}
 _ARRAY, _CAMERA = 5, 11
 _MUTED, _MUTED_ACTION, _MUTED_STRIP, _MUTED_TRACK = 1 << 4, 1 << 9, 1 << 12, 1 << 2
 _WITHOUT_MODIFIERS: Final = 1 << 6
 _ROUNDING: Final = 3 << 11
 _JUDGED_FLAGS: Final = {
     "FCurve": _MUTED | _WITHOUT_MODIFIERS | _ROUNDING,
-    "bActionGroup": _MUTED | 7 << 5 | 1 << 17,  # the others are the Graph Editor's
-    "bAction": _MUTED_ACTION | 3 << 12,  # its own range and cycle only guide editing
-    "AnimData": 7 << 3,  # these apply to editors and to tweak mode
+    "bActionGroup": _MUTED | 7 << 5 | 1 << 17,  # Besides muting, these are for the Graph Editor.
+    "bAction": _MUTED_ACTION | 3 << 12,  # An action's own range and cycle only guide editing.
+    "AnimData": 7 << 3,  # These flags apply only to editors and to tweak mode.
 }
-"""With any other flag that is not ignored, animation is data of which each byte counts."""
-_LOCAL_MODIFIERS: Final = (1, 2, 3, 5)  # the generators, Envelope and Noise
+"""The flags whose effect on animation is understood. With any other flag that is not ignored, the
+animation is compared byte for byte, like other data."""
+_LOCAL_MODIFIERS: Final = (1, 2, 3, 5)  # These are the two generators, Envelope and Noise.
 _KEY_IN_FILE: Final = struct.Struct("<2f4x2f4x2f4x12xB6xB3f4x")
 _PLAYERS: Final = ("AR", "CA", "CU", "KE", "LA", "MA", "ME", "NT", "OB", "SC", "SK", "TE", "WO")
 
@@ -82,7 +85,7 @@ class Channel(NamedTuple):
     path: str
     index_: int
     curve: Piece
-    is_on: bool  # Blender surely evaluates it
+    is_on: bool  # If this is true, Blender is certain to evaluate the curve.
 
 
 def _flags(piece: Piece) -> int:
@@ -95,7 +98,7 @@ def _is_judged(piece: Piece) -> bool:
 
 def channel(curve: Piece, *, is_on: bool = True) -> Channel:
     if driver := curve.follow("driver"):
-        is_on &= not driver["flag"] & 1  # invalid
+        is_on &= not driver["flag"] & 1  # This flag marks a driver as invalid.
     else:
         is_on &= bool(curve["totvert"])
     is_on &= _is_judged(curve) and not curve["flag"] & _MUTED
@@ -103,7 +106,7 @@ def channel(curve: Piece, *, is_on: bool = True) -> Channel:
 
 
 def channels(file: File, address: int, slot: int) -> list[Channel] | None:
-    """Return those of a slot; None unless the action is one layer of F-curves in this file."""
+    """Return the F-curves of an action's slot; None unless it is one plain layer in this file."""
     if not address:
         return []
     action = file.blocks.get(address)
@@ -147,9 +150,10 @@ def curve_of(one: Channel, keys: dict[int, str]) -> Curve:
 
 
 class Player:
-    """The animation of a data-block, or of its own node tree.
+    """The animation of a data-block, or of the node tree that is embedded in it.
 
-    `plain`: its channels, if it just plays one action. `all`: also those of drivers and the NLA.
+    `plain` has the F-curves if the block simply plays one action, and is None otherwise. `all` has
+    the F-curves of the action, of drivers and of NLA strips.
     """
 
     def __init__(self, file: File, block: DataBlock, owner: Piece) -> None:
@@ -159,26 +163,34 @@ class Player:
         self.drivers = [*map(channel, data.items("drivers"))] if data else []
         self.all = [*self.drivers]
         self.overwritten = bytearray()
-        self.replaced: set[str] = set()  # the paths of properties with no stored item left
+        # Animation overwrites every stored item of the properties with these paths.
+        self.replaced: set[str] = set()
         if data is None:
             return
         tracks = [one for one in data.items("nla_tracks") if not one["flag"] & _MUTED_TRACK]
         strips = [one for track in tracks for one in track.items("strips")]
-        is_usual = _is_judged(data) and block.name[:2] in _PLAYERS  # no solo, no tweak mode
+        # A solo track or tweak mode sets a flag that is not judged, and so is not usual.
+        is_usual = _is_judged(data) and block.name[:2] in _PLAYERS
         own = channels(file, data["action"], data["slot_handle"])
         is_whole = data["act_influence"] == 1 and not (
             data["act_blendmode"] or data["act_extendmode"]
         )
         self.plain = own if is_usual and not strips else None
-        is_on = is_usual and (is_whole or not strips)  # those settings blend it with strips
+        # Influence and blend mode only matter if there are NLA strips to blend the action with.
+        is_on = is_usual and (is_whole or not strips)
         self.all += [one._replace(is_on=one.is_on and is_on) for one in own or ()]
-        for strip in strips:  # outside of it, its channels have their defaults
+        # Even outside a strip, Blender overwrites the strip's properties, with their defaults.
+        for strip in strips:
             is_on = is_usual and not strip["flag"] & _MUTED_STRIP
             found = channels(file, strip["act"], strip["action_slot_handle"]) or ()
             self.all += [one._replace(is_on=one.is_on and is_on) for one in found]
 
     def take_values(self) -> dict[str, float]:
-        """Clear the stored values that are overwritten, and take out some that keys may replace."""
+        """Clear the stored values that animation overwrites, so that the digest ignores them.
+
+        Also remove and return unanimated values such as the location. They are compared like flat
+        F-curves, since the next version may animate them.
+        """
         taken = {one[:2]: length for one in self.all if one.is_on and (length := self._clear(one))}
         self.replaced = {
             path
@@ -203,7 +215,10 @@ class Player:
             yield 'pose.bones["{}"].'.format(re.sub(r'["\\]', r"\\\g<0>", bone.text("name"))), bone
 
     def _clear(self, one: Channel) -> int:
-        """Return how many items the property has; 0 if its stored value may still count."""
+        """Zero the stored value that an F-curve overwrites; return its property's number of items.
+
+        Returns 0, and clears nothing, if the stored value may still matter.
+        """
         piece: Piece | None = self.owner
         path = one.path
         while piece and (step := _STEP.fullmatch(path)):
@@ -214,7 +229,7 @@ class Player:
             self.overwritten += taken
             return length
         if piece is None or (path == "hide_render" and piece["type"] == _CAMERA):
-            return 0  # markers choose among cameras by the stored value
+            return 0  # Markers choose among cameras by the stored value of `hide_render`.
         for each in filter(None, (piece, piece.follow("default_value"), piece.follow("data"))):
             name = each.layout.name
             known = _PROPERTIES.get(name, {}) | _PROPERTIES.get(name[-12:], {})
@@ -230,7 +245,7 @@ class Player:
         if (id(owner), name) not in self._lists:
             items = [*((name == "chanbase" and owner.follow("pose")) or owner).items(name)]
             field = "modifier.name" if name == "modifiers" else "name"
-            is_socket = name in ("inputs", "outputs")  # their names are not unique
+            is_socket = name in ("inputs", "outputs")  # The names of sockets are not unique.
             by_name = {} if is_socket else {one.text(field): one for one in reversed(items)}
             self._lists[id(owner), name] = dict([*enumerate(items), *by_name.items()])
         return self._lists[id(owner), name]

@@ -11,11 +11,13 @@ from typing import Final
 from flamenco_p2p.submit.blend.inventory.animation import Channel
 from flamenco_p2p.submit.blend.inventory.pieces import File, Piece
 
-# The address of a data-block, and: "" for its transform, a bone's name, or one of these.
+# A node of the dependency graph is the address of a data-block and one part of it: "" for its
+# transform, the name of a bone, `_SHAPE` for its geometry, or the path and index of a property.
 _Part = tuple[int, object]
 _SHAPE: Final = ("shape",)
 _ARMATURE, _BONE_PARENT, _IK = 25, 7, 3
-_OF_SHAPES: Final = (4, 18, 20, 22, 31)  # constraints such as Follow Path and Shrinkwrap
+# These constraints, such as Follow Path and Shrinkwrap, read the geometry of their target.
+_OF_SHAPES: Final = (4, 18, 20, 22, 31)
 _MOVING: Final = re.compile(r'(?:pose\.bones\["(.*?)"\]\.)?(delta_|loc|rot|scale|constraints)')
 
 
@@ -41,7 +43,8 @@ def _of_object(file: File, own: int) -> Iterator[tuple[_Part, _Part]]:
     head = file.blocks[own].head
     if parent := head["parent"]:
         part = head.text("parsubstr") if head["partype"] == _BONE_PARENT else ""
-        yield (own, ""), (parent, _SHAPE if head["partype"] in (5, 6) else part)  # vertices
+        # The types 5 and 6 are parents by vertices, which depend on the parent's geometry.
+        yield (own, ""), (parent, _SHAPE if head["partype"] in (5, 6) else part)
     yield (own, _SHAPE), (own, "")
     for modifier in head.items("modifiers"):
         targets = _targets(file, modifier, of_shape=modifier.layout.name != "HookModifierData")
@@ -57,7 +60,7 @@ def _of_object(file: File, own: int) -> Iterator[tuple[_Part, _Part]]:
             yield (own, _SHAPE), parts[0]
         for constraint in owner.items("constraints"):
             data = constraint.follow("data") or constraint
-            is_chain = constraint["type"] in (_IK, 22)  # or Spline IK
+            is_chain = constraint["type"] in (_IK, 22)  # Type 22 is Spline IK.
             moved = parts[: (data["rootbone"] or data["chainlen"] or None) if is_chain else 1]
             for one in (data, *data.items("targets")):
                 for target in _targets(file, one, of_shape=constraint["type"] in _OF_SHAPES):
@@ -87,6 +90,7 @@ def _of_drivers(own: int, drivers: list[Channel]) -> Iterator[tuple[_Part, _Part
                 path = re.sub(r"\.([xyzw])$", lambda at: f"[{'xyzw'.index(at[1])}]", path)
                 path, index = re.findall(r"^(?:node_tree\.)?(.*?)(?:\[(\d+)\])?$", path)[0]
                 read = path, int(index or 0)
-                # Blender does not order the drivers of one data-block, but for custom properties.
+                # Blender does not order the drivers of one data-block, except for custom
+                # properties. A driver that reads another driven value may thus get an old value.
                 is_early = other == own and read in driven and not path.endswith('"]')
                 yield part, part if is_early else (other, read)

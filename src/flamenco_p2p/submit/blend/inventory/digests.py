@@ -11,7 +11,10 @@ from flamenco_p2p.submit.blend.inventory.pieces import Piece, digest
 def digest_of(
     pieces: Mapping[int, Piece], roots: Iterable[int], keys: Mapping[int, str]
 ) -> tuple[bytes, tuple[str, ...]]:
-    """Return the digest, and the data-blocks that are pointed to. `keys`: of all, by address."""
+    """Return a digest of all pieces that `roots` lead to, and the data-blocks that they use.
+
+    `keys` maps the address of every data-block in the file to its key.
+    """
     tokens: dict[int, bytes] = {0: b"0"}
     waiting: list[Piece] = []
     uses: list[str] = []
@@ -19,10 +22,11 @@ def digest_of(
     def token(address: int) -> bytes:
         if (piece := pieces.get(address)) is None:
             if address not in keys:
-                return b"0"  # Blender reads a pointer to nothing as null
+                return b"0"  # Blender reads a dangling pointer as null.
             uses.append(keys[address])
             found = b"K%b\0" % keys[address].encode()
-        elif not piece.layout.has_pointers:  # equal arrays may be stored once, or twice
+        # Such a piece counts by its content, as Blender may store equal arrays once or twice.
+        elif not piece.layout.has_pointers:
             found = _counting(piece)
         else:
             waiting.append(piece)
@@ -31,7 +35,7 @@ def digest_of(
         return found
 
     parts = [token(one) for one in roots]
-    for piece in waiting:  # grows meanwhile
+    for piece in waiting:  # `token` appends to this list.
         parts.append(_counting(piece))
         addresses = chain.from_iterable(piece.layout.pointers.iter_unpack(piece.data))
         parts += [tokens.get(one) or token(one) for one in addresses]
@@ -48,7 +52,10 @@ def _counting(piece: Piece) -> bytes:
 
 
 def orphans(pieces: Mapping[int, Piece], head: int) -> list[int]:
-    """Return the pieces to which no known pointer leads. Plain bytes might hold one."""
+    """Return the pieces to which no known pointer leads.
+
+    They must still count, because a pointer to them may be hidden in plain bytes.
+    """
     known = {head}
     for piece in pieces.values():
         if piece.layout.has_pointers:

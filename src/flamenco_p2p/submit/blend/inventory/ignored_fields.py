@@ -1,6 +1,7 @@
-"""The fields of a .blend that are known not to matter for pictures. All others count.
+"""The fields of a .blend that are known not to matter for pictures. All other fields count.
 
-A wrong entry costs wrong frames, so ask who reads the field: `limits` has the exceptions.
+A wrong entry causes wrong frames. Before you add a field, find out what can read it. Features that
+do read ignored fields, such as scripts, must be caught in `limits`.
 """
 
 from __future__ import annotations
@@ -8,8 +9,9 @@ from __future__ import annotations
 import re
 from typing import Final
 
-# By the names in files, which may be older than those in Blender's source. `&`: only these bits.
-# Lengths of lists are here if items are left out of those.
+# The names are those in .blend files, which may be older than the names in Blender's source. With
+# `field&bits`, only those bits are ignored. The length of a list is ignored if `ignored_parts`
+# removes items from that list.
 _TABLE: Final = """
 ID: next newid asset_data flag&0x200 tag us icon_id recalc recalc_up_to_undo_push
     recalc_after_undo_push session_uid orig_id py_instance library_weak_reference

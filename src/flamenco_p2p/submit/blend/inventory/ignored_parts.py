@@ -1,4 +1,4 @@
-"""Remove what does not matter for pictures, but is more than a field in `ignored_fields`."""
+"""Remove data that does not matter for pictures, where `ignored_fields` is too simple for it."""
 
 from __future__ import annotations
 
@@ -9,43 +9,50 @@ from typing import Final
 from flamenco_p2p.submit.blend.inventory.pieces import DataBlock, File, Piece, as_in_a_file
 
 _SELECTIONS: Final = (".select_", ".selection", ".uv_select_")
-_COUNTS: Final = ("totvert", "totedge", "totpoly", "totloop")  # by an attribute's domain
+# The index is an attribute's domain, and the named field of the mesh counts its elements.
+_COUNTS: Final = ("totvert", "totedge", "totpoly", "totloop")
 _GROUP: Final = 6
 _HIDDEN, _OWN_TIME, _NO_CAMERA_SWITCH = 4, 1 << 6, 1 << 21
 
 
 def drop_ignored_parts(file: File, block: DataBlock, replaced: set[str]) -> None:
-    """`replaced`: the paths of properties whose stored values do not count."""
+    """Remove from a data-block what does not affect pictures, such as selections.
+
+    `replaced` has the paths of the properties whose stored values are overwritten by animation.
+    """
     head, kind = block.head, block.name[:2]
     _drop_selections(block)
     _drop_unset_properties(block)
     for modifier in head.items("modifiers"):
         if modifier["modifier.system_properties"]:
-            modifier.take("settings.properties")  # a copy, for older Blenders
+            modifier.take("settings.properties")  # This is only a copy for older Blenders.
     for strip in block.of_type["NlaStrip"]:
         if not strip["flag"] & _OWN_TIME:
             strip.take("strip_time")
     if overrides := head.follow("id.override_library"):
-        # It notes each property that differed from the library's when it was saved.
+        # A library override lists each property that differed from the library at the save, even
+        # if only animation or a selection caused the difference.
         _filter(overrides, "properties", partial(_overrides_nothing, replaced))
     if kind == "LA":
-        head.take("energy")  # derived, for older Blenders
-    if kind in ("ME", "CU", "MB") and head["texflag"] & 1:  # the texture space is automatic
+        head.take("energy")  # This field is derived from others, for older Blenders.
+    # An automatic texture space is computed from the geometry, so its stored values do not count.
+    if kind in ("ME", "CU", "MB") and head["texflag"] & 1:
         head.take("loc")
         head.take("size")
         head.put(head.layout.fields["texflag"].offset, b"\1")
-    if kind == "OB" and not head["shapeflag"] & 1:  # the active shape key is not pinned
+    if kind == "OB" and not head["shapeflag"] & 1:  # The active shape key only matters if pinned.
         head.take("shapenr")
     cameras = filter(None, (file.blocks.get(one["camera"]) for one in head.items("markers")))
     is_switched = any(not (one.is_linked or one.head["restrictflag"] & _HIDDEN) for one in cameras)
     if is_switched and not head["r.mode"] & _NO_CAMERA_SWITCH:
-        head.take("camera")  # that of the current frame
+        head.take("camera")  # With camera markers, this is merely the camera of the current frame.
 
 
 def _drop_selections(block: DataBlock) -> None:
     for piece in block.of_type["Attribute"]:
         kept = [one for one in piece.split() if not one.text("name").startswith(_SELECTIONS)]
-        # Edit Mode moves Blender's own attributes. Of the others, the first one may be a default.
+        # Edit Mode reorders Blender's own attributes, so these are sorted. Other attributes keep
+        # their order, because the first may serve as a default.
         kept.sort(key=_place_of_attribute)
         for one in kept if block.name[:2] == "ME" else ():
             _spell_out(one, block.head[_COUNTS[one["domain"]]])
@@ -59,7 +66,7 @@ def _place_of_attribute(attribute: Piece) -> str:
 
 
 def _spell_out(attribute: Piece, count: int) -> None:
-    """Blender may store one value for all elements, or each of them."""
+    """Expand an attribute to one value for each element. Blender may store one value for all."""
     if (holder := attribute.follow("data")) and (values := holder.follow("data")):
         if attribute["storage_type"]:
             values = as_in_a_file(values.data * count)
@@ -68,7 +75,11 @@ def _spell_out(attribute: Piece, count: int) -> None:
 
 
 def _drop_unset_properties(block: DataBlock) -> None:
-    """Blender adds empty groups when it shows settings. Ours belong to the job, not the scene."""
+    """Remove empty groups of custom properties, and the properties of this program's add-on.
+
+    Blender adds empty groups when it merely shows settings. The add-on's properties describe the
+    job, not the picture.
+    """
 
     def is_unset(one: Piece) -> bool:
         if one["type"] == _GROUP:

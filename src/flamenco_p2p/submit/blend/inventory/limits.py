@@ -1,6 +1,7 @@
-"""Find what may carry a change into other frames, or read fields that otherwise do not matter.
+"""Find the features of a scene that limit the proof of unchanged frames.
 
-The lists name what is known to do neither.
+Such a feature may carry a change into other frames, as a simulation does, or may read fields that
+are otherwise ignored, as a script does. The lists here name what is known to do neither.
 """
 
 from __future__ import annotations
@@ -17,7 +18,8 @@ from flamenco_p2p.rules.changes.inventories import REACHING, RELIED_ON, without_
 from flamenco_p2p.submit.blend.inventory.animation import PLAIN_PROPERTIES, Channel, channel
 from flamenco_p2p.submit.blend.inventory.pieces import DataBlock, File, Piece
 
-# Besides the timeless ones: those that read only the present time, or have other names in files.
+# These modifiers are safe in addition to `timeless_types`. They read only the present time, or are
+# listed there under another name than in files.
 _MORE_MODIFIERS: Final = {
     "Build",
     "GreasePencilLength",
@@ -48,8 +50,8 @@ _MORE_NODES: Final = {
 }
 _NODES: Final = timeless_types.NODES | _MORE_NODES
 _SIMULATING: Final = ("cloth", "softbody", zone_nodes.ZONE)
-_NEWEST_CONSTRAINT: Final = 31  # up to this type, none remembers
-_RANDOM_TEXTURE: Final = 7  # the old type Noise, which is seeded by the clock
+_NEWEST_CONSTRAINT: Final = 31  # No constraint up to this type remembers earlier frames.
+_RANDOM_TEXTURE: Final = 7  # This is the old texture type Noise, which is seeded by the clock.
 _FUNCTIONS: Final = """
     abs acos asin atan atan2 ceil clamp cos cosh degrees e exp floor fmod frame hypot int lerp log
     max min pi pow radians round sin sinh smoothstep sqrt tan tanh tau trunc and else if not or
@@ -59,7 +61,7 @@ _READABLE: Final = PLAIN_PROPERTIES | {
     *("fps", "fps_base", "frame_current", "frame_current_final", "frame_float", "length"),
     *("resolution_percentage", "resolution_x", "resolution_y", "sensor_height", "sensor_width"),
 }
-# Nothing but data of the scene itself lies on the way to a readable property.
+# The path that a driver reads may lead only through these names, which are all data of the scene.
 _WAYS: Final = {
     *("bones", "camera", "constraints", "data", "dof", "inputs", "key_blocks", "modifiers"),
     *("node_tree", "nodes", "outputs", "pose", "properties", "render", "shape_keys", "world"),
@@ -68,14 +70,18 @@ _MAY_BE_BLENDERS: Final = re.compile(
     r"^(active|audio|frame|is|lock|session|show|use)_|^(tag|users)$|mode$|[.\[]"
 )
 _STAMPED_FRAME, _BURNT_IN, _FREESTYLE, _POSE_MODE = 2, 1 << 6, 1 << 25, 1 << 6
-_SAME_STAMPS: Final = 0x48FB  # time, frame, camera, scene, note, marker, lens, and their labels
+# These burnt-in stamps survive a save: time, frame, camera, scene, note, marker, lens and labels.
+_SAME_STAMPS: Final = 0x48FB
 _SOUND_STRIP, _VIEWER, _SCRIPTED, _REGISTERED = 4, 5, 1, 1 << 4
 
-_Limit = tuple[str, str]  # the code of a notice, and what it is about
+_Limit = tuple[str, str]  # A limit is the code of a notice and the feature that causes it.
 
 
 def of_file(file: File) -> Notice | None:
-    """Scripts run whether or not a scene uses them, and a packed library is not read here."""
+    """Return a limit if the file has a registered script or a packed library.
+
+    Scripts run whether or not a scene uses them, and a packed library is not read here.
+    """
     for one in file.blocks.values():
         is_script = one.name[:2] == "TX" and one.head["flags"] & _REGISTERED
         if is_script or (one.name[:2] == "LI" and one.head["packedfile"]):
@@ -107,7 +113,7 @@ def _of_parts(block: DataBlock) -> Iterator[_Limit]:
     for piece in (*block.head.items("modifiers"), *block.head.items("greasepencil_modifiers")):
         kind = piece.layout.name.removesuffix("ModifierData").lower()
         what = f"the modifier “{piece.text('modifier.name')}”"
-        if kind == "mask" and piece["mode"]:  # it shows the selected bones
+        if kind == "mask" and piece["mode"]:  # In Armature mode, a Mask shows the selected bones.
             yield codes.READS_ALL, what
         elif kind not in _MODIFIERS:
             yield codes.SIMULATION if kind in _SIMULATING else codes.UNJUDGED, what
@@ -119,9 +125,10 @@ def _of_parts(block: DataBlock) -> Iterator[_Limit]:
         yield codes.EDIT_MODE, "the mode"
     if block.name[:2] == "TE" and block.head["type"] == _RANDOM_TEXTURE:
         yield codes.UNJUDGED, "the noise"
-    if block.name[:2] == "SK" and block.of_type["IDProperty"]:  # drivers may read these
+    if block.name[:2] == "SK" and block.of_type["IDProperty"]:  # Drivers may read these properties.
         yield codes.UNJUDGED, "the custom properties"
-    if block.name[:2] == "CU" and block.head.text("family"):  # it finds objects by their names
+    # A text with an Object Font finds objects by their names, so no pointer shows that it does.
+    if block.name[:2] == "CU" and block.head.text("family"):
         yield codes.READS_ALL, "the object font"
 
 
@@ -132,7 +139,8 @@ def _of_nodes(file: File, block: DataBlock) -> Iterator[_Limit]:
         if kind in _SIMULATING:
             yield codes.SIMULATION, "the simulation zone"
         elif kind == "ShaderNodeAttribute" and storage:
-            name = storage.text("name")  # except for geometry, it may be the path of any property
+            # Unless the node reads geometry, this name may be the path of any property.
+            name = storage.text("name")
             is_custom = name in file.custom_names and not _MAY_BE_BLENDERS.search(name)
             if name.startswith(".") or (storage["type"] and not is_custom):
                 yield from _of_reading(name, what)
@@ -149,7 +157,8 @@ def _of_scene(block: DataBlock) -> Iterator[_Limit]:
     if scene["r.stamp"] & _BURNT_IN and scene["r.stamp"] & ~_SAME_STAMPS:
         yield codes.STAMP, "the metadata"
     if scene["r.stamp"] & _BURNT_IN and scene["r.stamp"] & _STAMPED_FRAME:
-        yield codes.READS_RANGE, "the burnt-in frame"  # it has as many digits as the last one
+        # The burnt-in number has as many digits as the last frame, so it depends on the range.
+        yield codes.READS_RANGE, "the burnt-in frame"
     if scene["rigidbody_world"]:
         yield codes.SIMULATION, "the rigid bodies"
     settings = [(one.text("name"), one["data.val"]) for one in block.of_type["IDProperty"]]
@@ -158,7 +167,8 @@ def _of_scene(block: DataBlock) -> Iterator[_Limit]:
         "the Freestyle lines": scene["r.mode"] & _FREESTYLE,
         "the strips": not has_only_sound(scene),
         "the denoiser": any(k == "denoiser" and v > NEWEST_DENOISER for k, v in settings),
-        "the pixel jitter": ("use_pixel_jitter", 1) in settings,  # it may count rendered frames
+        # The jitter may depend on how many frames were rendered before.
+        "the pixel jitter": ("use_pixel_jitter", 1) in settings,
     }.items():
         if is_used:
             yield codes.UNJUDGED, what
@@ -176,16 +186,17 @@ def _of_channel(file: File, one: Channel) -> Iterator[_Limit]:
         if {*map(str.strip, names)} - {*_FUNCTIONS.split(), *(v.text("name") for v in variables)}:
             yield codes.READS_ALL, what
     for variable in variables:
-        if (address := variable["targets.0.id"]) and address not in file.blocks:  # of the window
+        # A target that is not among the blocks belongs to the user interface, such as a window.
+        if (address := variable["targets.0.id"]) and address not in file.blocks:
             yield codes.READS_ALL, what
-        elif variable["type"] not in (1, 2, 3):  # those read only transforms
+        elif variable["type"] not in (1, 2, 3):  # Variables of these types read only transforms.
             yield from _of_reading(variable.text("targets.0.rna_path"), what)
 
 
 def _of_reading(path: str, what: str) -> Iterator[_Limit]:
     plain = re.sub(r"(\[\d+\])+$|\.[xyzwrgba]$", "", without_names(path))
     *way, name = re.findall(r"[A-Za-z_]\w*|\[\]$", plain) or [""]
-    is_of_editor = way[-1:] == ["nodes"]  # such as the location of a node
+    is_of_editor = way[-1:] == ["nodes"]  # A node's own properties include its place in the editor.
     if name in ("frame_start", "frame_end", "frame_step") and not way:
         yield codes.READS_RANGE, what
     elif not {*way} <= _WAYS or name not in {*_READABLE, "[]"} or is_of_editor:

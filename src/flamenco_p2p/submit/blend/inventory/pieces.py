@@ -1,6 +1,7 @@
 """Read all pieces of a .blend in one pass; `data_blocks` describes the format.
 
-Unlike Blender Asset Tracer, this unpacks into no file, and takes microseconds for a piece.
+Unlike Blender Asset Tracer, this reader needs no temporary file for a compressed .blend, and takes
+only microseconds for each piece.
 """
 
 from __future__ import annotations
@@ -26,27 +27,32 @@ _FORMATS: Final = {
     "double": "d",
 }  # fmt: skip
 _OF_THE_WINDOW: Final = (b"WM", b"SN", b"SR", b"WS", b"BR", b"PL", b"PC", b"REND", b"TEST", b"USER")
-_CHUNK: Final = 256 * 1024  # larger than any array of pointers
-_SMALL_CHUNK: Final = 16 * 1024  # the same in geometry
-_Found = list[tuple[int, int, bytes]]  # the structure, address and data of pieces
+# Plain bytes above this size cannot be an array of pointers, so only their digest is kept.
+_CHUNK: Final = 256 * 1024
+_SMALL_CHUNK: Final = 16 * 1024  # In geometry, arrays of pointers stay below this smaller size.
+_Found = list[tuple[int, int, bytes]]  # Each piece is its structure number, address and data.
 
 
 def digest(data: bytes) -> bytes:
-    """SipHash is several times faster than SHA-256. Nobody gains by forging a collision here."""
+    """Hash with SipHash, which is several times faster than SHA-256.
+
+    It need not resist attacks, as nobody gains by forging a collision here.
+    """
     return crypto_shorthash_siphashx24(data, bytes(16))
 
 
 class Field(NamedTuple):
     offset: int
-    format: str  # of one item; Q: a pointer, P: a pointer to pointers
+    format: str  # This is one item's `struct` format. Q is a pointer, P a pointer to pointers.
     length: int
-    ignored: int  # bits of each item
+    ignored: int  # These bits of each item do not matter for pictures.
 
 
 class Layout:
-    """A structure, with the fields of those inside it, such as `id.name`.
+    """The layout of one of Blender's structures, with nested fields under names like `id.name`.
 
-    `mask`: the bits that count, without those of pointers. `pointers`: those that count.
+    `mask` selects the bits that go into a digest, which excludes pointers. `pointers` unpacks the
+    pointers that a digest follows.
     """
 
     def __init__(self, name: str, size: int, fields: dict[str, Field]) -> None:
@@ -79,7 +85,10 @@ _POINTERS: Final = Layout("pointers", 8, {"item": Field(0, "Q", 1, 0)})
 
 
 class Piece:
-    """Structures of one type. Fields that the saving version did not have are 0, as in Blender."""
+    """One piece of a .blend, which holds one or more structures of the same type.
+
+    Fields that the saving version of Blender did not have read as 0, as they do in Blender.
+    """
 
     __slots__ = ("data", "layout", "siblings")
 
@@ -94,7 +103,7 @@ class Piece:
         ]
 
     def text(self, name: str) -> str:
-        """Return a text that is a field, or to which a field points."""
+        """Return the text in the field `name`, or the text to which that field points."""
         one, data = self.layout.fields.get(name), b""
         if one and one.format != "Q":
             data = self.data[one.offset : one.offset + one.length]
@@ -110,7 +119,7 @@ class Piece:
         if array := self.follow(name):
             yield from (self.siblings[one] for (one,) in struct.iter_unpack("Q", array.data) if one)
         item = self.follow(f"{name}.first")
-        for _ in self.siblings:  # a damaged list may be circular
+        for _ in self.siblings:  # The count is bounded, as a damaged list may be circular.
             if item is None:
                 return
             yield item
@@ -122,13 +131,13 @@ class Piece:
         return [Piece(self.layout, data[at : at + size], self.siblings) for at in starts]
 
     def put(self, offset: int, data: bytes) -> bytes:
-        """Return what was there."""
+        """Overwrite bytes at an offset, and return the bytes that were there."""
         before, end = self.data, offset + len(data)
         self.data = before[:offset] + data + before[end:]
         return before[offset:end]
 
     def take(self, name: str) -> bytes:
-        """Return a field, or all fields of a structure inside, and leave zeros."""
+        """Return the bytes of a field or nested structure, and zero them so digests ignore them."""
         fields = self.layout.fields
         names = [name] if name in fields else [one for one in fields if one.startswith(f"{name}.")]
         return b"".join(
@@ -138,7 +147,10 @@ class Piece:
 
 
 class DataBlock:
-    """`name`: with the two letters of its type. `of_type`: its pieces, by their structures."""
+    """A data-block of Blender, such as a mesh, with all of its pieces.
+
+    `name` begins with two letters for the type. `of_type` groups the pieces by structure name.
+    """
 
     def __init__(self, code: bytes, found: _Found, layouts: Callable[[int], Layout]) -> None:
         self.address, self.is_linked = found[0][1], code == b"ID"
@@ -161,7 +173,7 @@ class DataBlock:
 
 @dataclass
 class File:
-    content: bytes  # a digest of all of it
+    content: bytes  # This is a digest of the whole uncompressed file.
     blender: int
     settings: Piece
     blocks: dict[int, DataBlock]
@@ -173,7 +185,7 @@ class File:
 
 
 def read(file: IO[bytes]) -> File:
-    """A damaged file raises whatever its wrong numbers lead to."""
+    """Read all data-blocks of a .blend. A damaged file may raise almost any exception."""
     is_packed = file.read(7) != b"BLENDER"
     file.seek(0)
     if is_packed:
@@ -212,7 +224,7 @@ def read(file: IO[bytes]) -> File:
 
 
 def as_in_a_file(data: bytes) -> Piece:
-    """Return the piece that `read` makes of an array in geometry."""
+    """Return the piece that `read` would make of a geometry array: its bytes, or their digest."""
     if len(data) <= _SMALL_CHUNK:
         return Piece(_RAW, data, {})
     return Piece(_DIGEST, b"".join(map(digest, _chunks(io.BytesIO(data), len(data)))), {})
@@ -228,7 +240,10 @@ def _chunks(file: IO[bytes], size: int) -> Iterator[bytes]:
 
 @lru_cache(4)
 def _layouts(dna: bytes) -> Callable[[int], Layout]:
-    """Return the structures by their numbers; 0 is for plain bytes, and -1 for their digest."""
+    """Parse a file's description of its structures; return a function from number to layout.
+
+    The number 0 stands for plain bytes, and -1 for the digest of plain bytes.
+    """
     at, lists = 4, []
     for _ in ("names", "types"):
         (count,) = struct.unpack_from("<i", dna, at + 4)
