@@ -1,4 +1,4 @@
-"""What this machine has room for: the memory of a task's programs, and of further Blenders."""
+"""Measure the memory that tasks use, and decide whether the machine has room for more Blenders."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.rules.errors import is_out_of_memory
 from flamenco_p2p.system import resources
 
-_FIRST_PAUSE_S: Final = 0.1  # a small frame takes less than a second
+_FIRST_PAUSE_S: Final = 0.1  # Memory is measured early, as a small frame takes less than a second.
 _MAX_PAUSE_S: Final = 1.0
 _LAUNCHER_BYTES: Final = 32_000_000
 _LARGE_SHARE: Final = 0.6
 
 _ROOMY_SHARE: Final = 0.25
 _SCARCE_SHARE: Final = 0.1
-_GROWTH_BYTES: Final = 1_000_000_000  # later frames may need more without a leak
+_GROWTH_BYTES: Final = 1_000_000_000  # Later frames may need this much more even without a leak.
 
 IS_SUPPORTED: Final = sys.platform == "linux"
 
@@ -31,7 +31,7 @@ _SET_SCORE_AND_EXEC: Final = 'echo "$0" > /proc/self/oom_score_adj; exec "$@"'
 
 
 class MemoryMonitor:
-    """Measures the peak memory of the processes in `running`, by their ids."""
+    """Measures the peak memory of the processes whose ids the function `running` returns."""
 
     def __init__(self, running: Callable[[], Collection[int]]) -> None:
         self.peak_bytes = 0
@@ -41,7 +41,7 @@ class MemoryMonitor:
         self.peak_bytes = max(self.peak_bytes, used_bytes)
 
     async def run(self, *, is_open: bool = False) -> None:
-        """Measure until cancelled. `is_open`: Blender is open already, and grows no more."""
+        """Measure until cancelled. With `is_open`, Blender has loaded, so rare samples suffice."""
         pause_s = _MAX_PAUSE_S if is_open else _FIRST_PAUSE_S
         while True:
             await asyncio.sleep(pause_s)
@@ -51,22 +51,23 @@ class MemoryMonitor:
 
 
 def memory_bytes(pid: int) -> int:
-    """Return the memory of a program and, if it only starts another one, of that. Blocks."""
+    """Return the memory of a program, including its children if it is only a launcher. Blocks."""
     try:
         program = psutil.Process(pid)
         used_bytes: int = program.memory_info().rss
-        if used_bytes < _LAUNCHER_BYTES:  # searching all processes of the machine takes time
+        # Children are only counted for launchers, because finding them searches all processes.
+        if used_bytes < _LAUNCHER_BYTES:
             used_bytes += sum(child.memory_info().rss for child in program.children(recursive=True))
     except psutil.Error:
-        return 0  # the program has ended
+        return 0  # The program has ended.
     return used_bytes
 
 
 def missing_memory(why: Sequence[Notice], peak_bytes: int) -> DeviceNeed | None:
-    """Return that a task needs a machine with more memory, if it has failed for that reason.
+    """Return the need for a machine with more memory, if a task has failed for lack of memory.
 
-    `peak_bytes`: what its programs used at most. If that is little, other programs filled the
-    memory, and the task may succeed here later.
+    `peak_bytes` is the most that the task's programs have used. If that is little, other programs
+    have filled the memory, and the task may succeed here later.
     """
     installed_bytes = resources.MEMORY_BYTES
     if not is_out_of_memory(why) or peak_bytes < _LARGE_SHARE * installed_bytes:
@@ -93,12 +94,12 @@ def room_for_more(used_bytes: int) -> int:
 
 
 class FrameMemory:
-    """What a Blender uses after its frames: decides whether it may stay open."""
+    """Tracks a Blender's memory after each frame, to decide whether it may stay open."""
 
     def __init__(self) -> None:
-        self.is_too_large = False  # it grows, or the machine has little memory left
-        self.is_scene_too_large = False  # likewise, while Cycles keeps its scene
-        self._first_bytes: dict[bool, int] = {}  # with a kept scene, and without
+        self.is_too_large = False  # True if Blender keeps growing, or little memory is left.
+        self.is_scene_too_large = False  # True if Blender got too large while it kept the scene.
+        self._first_bytes: dict[bool, int] = {}  # The key says whether Cycles kept the scene.
 
     def add(self, used_bytes: int, free_share: float, *, keeps_scene: bool = False) -> None:
         first_bytes = self._first_bytes.get(keeps_scene) or used_bytes
@@ -109,9 +110,10 @@ class FrameMemory:
 
 
 def with_oom_score(argv: Sequence[str], score: int | None) -> Sequence[str]:
-    """Return the command that starts `argv` with this score (0 to 1000); None: `argv` itself.
+    """Wrap `argv` so that Linux kills this program first when memory runs out.
 
-    If Linux killed the node instead, it would get the same task after its restart, and die again.
+    `score` is the OOM score, from 0 to 1000; with None, `argv` is returned unchanged. If Linux
+    killed the node instead, the node would get the same task after its restart, and die again.
     """
     if score is None or not IS_SUPPORTED:
         return argv

@@ -23,7 +23,7 @@ _FALLBACK_ENCODERS: Final = (
     ("libvpx-vp9", ("-crf", "24", "-b:v", "0", "-row-mt", "1", "-cpu-used", "4")),
     ("mpeg4", ("-q:v", "3")),
 )  # fmt: skip
-"""Other encoders, best first. The last one is in every FFmpeg."""
+"""The encoders to use if H.264 is missing, best first. Every FFmpeg has the last one."""
 
 _FILTER_OPTIONS: Final = ("-vf", "-filter:v")
 _BLACK_BACKGROUND_FILTER: Final = "format=gbrap|gbrap16le,setparams=range=pc,premultiply=inplace=1"
@@ -32,9 +32,9 @@ _COLOUR_FILTER: Final = (
     "setparams=range=tv:colorspace=bt709:color_primaries={}:color_trc={}"
 )
 _COLOUR_TAGS: Final = "-colorspace bt709 -color_primaries {} -color_trc {} -color_range tv"
-"""What the filter says already; the encoders of FFmpeg 4 only listen to these."""
+"""These tags repeat what the filter sets, because the encoders of FFmpeg 4 ignore the filter's."""
 
-# By their numbers in a PNG's chunk `cICP`.
+# The keys are the codes in a PNG's chunk `cICP`, and the values are FFmpeg's names for them.
 _PRIMARIES: Final = {b"\x09": "bt2020", b"\x0c": "smpte432"}
 _TRANSFERS: Final = {b"\x10": "smpte2084", b"\x12": "arib-std-b67"}
 
@@ -54,7 +54,7 @@ def exact_frame_rate(fps: float) -> Fraction:
 
 
 def requested_encoder(args: Sequence[str]) -> str:
-    """Return the requested video encoder; "": none, or the same one for video and sound."""
+    """Return the video encoder that the arguments name; "" if no option names one for video."""
     for option, value in pairwise(args):
         if option in _CODEC_OPTIONS:
             return H264 if value in _H264_NAMES else value
@@ -88,8 +88,8 @@ def add_colour_conversion(args: Sequence[str], frame_start: bytes = b"") -> list
     """Return arguments for a video that has the colours of its frames in every player.
 
     Transparent areas become black, as in Blender's videos. Arguments that set colours themselves,
-    or that request another kind of pixels, stay unchanged. `frame_start`: the first bytes of a
-    frame, which may name a wide gamut or HDR.
+    or that request another kind of pixels, stay unchanged. `frame_start` is the beginning of a
+    frame's file, whose header may name a wide gamut or HDR.
     """
     options = dict(pairwise(args))
     pixels = options.get("-pix_fmt", "")

@@ -1,8 +1,8 @@
 """Decide how many frames of a job a machine renders at the same time, each in its own Blender.
 
 One Blender often leaves processor cores idle, or lets a graphics card wait for one core. Several
-cards render a frame each faster than one frame together. Disks and memory limit, too, so each count
-is tried, and kept only if it is faster.
+cards are faster with a frame each than with one frame together. Disks and memory are limits, too,
+so each number of Blenders is tried, and kept only if it is faster.
 """
 
 from __future__ import annotations
@@ -19,41 +19,45 @@ _ROUNDS_ALONE: Final = 2
 _ROUNDS_TOGETHER: Final = 3
 _SHORTEST_MEASUREMENT_S: Final = 2.0
 _GAIN: Final = 0.9
-"""More frames at once must take at most this part of the time that fewer have taken."""
+"""More Blenders are only kept if the time per frame falls to this fraction, or lower."""
 
 _LEAST_ROOM: Final = 0.2
-"""Cycles tries a second frame if the idle cores are at least this part of those that one uses."""
+"""Cycles tries a second Blender if the idle cores are at least this part of what one uses."""
 
 _LEAST_ROOM_ON_CARD: Final = 0.7
-"""The same for each further Blender on a card. Without a card, drawing fills the cores itself."""
+"""A further Blender on a card needs idle cores for this part of what one Blender uses.
+
+The value is high because drawing fills the cores itself on a machine without a real card.
+"""
 
 _LEAST_WAITING: Final = 1 / 3
 """Cycles shares a card only if preparing and saving take more than this part of a frame."""
 
 _STARTS_BEFORE_TRIAL: Final = 20
-"""A job must have been rendered here for as long as so many starts of a Blender take.
+"""More Blenders are only tried once a job has run here for this many times a Blender's start-up.
 
 A worker does not know how much work is left. If the job ends while a further Blender starts, it
 waits for that Blender's first frame, and so loses at most a twentieth of its time.
 """
 
-_STARTS_BEFORE_FURTHER_CARD: Final = 3  # the gain is as good as certain
+_STARTS_BEFORE_FURTHER_CARD: Final = 3  # The wait is short, as another card almost surely helps.
 
-_WATCH_AHEAD_S: Final = 15.0  # so the card's memory is known when a trial is due
-_ROOMY_CARD_SHARE: Final = 0.8  # of its memory; Blenders are added up to this
-FULL_CARD_SHARE: Final = 0.92  # NVIDIA's driver for Windows reports no error, but gets slow
+_WATCH_AHEAD_S: Final = 15.0  # The card's memory is watched this long before a trial is due.
+_ROOMY_CARD_SHARE: Final = 0.8  # Blenders are added until this share of a card's memory is used.
+# A fuller card gets fewer Blenders: NVIDIA's driver for Windows reports no error, but gets slow.
+FULL_CARD_SHARE: Final = 0.92
 
 
 class FrameCost(NamedTuple):
-    """What a frame has taken in a Blender that had rendered before."""
+    """The time and the hardware that a frame has used in a Blender that had rendered before."""
 
     seconds: float
-    processor_s: float  # of all cores together
+    processor_s: float  # This is the sum over all cores.
     cards: int = 0
-    draws: bool = False  # with EEVEE or Workbench
-    start_s: float = 0.0  # what a new Blender's first frame takes in addition
-    card_assists: bool = False  # the processor renders, and a card composites or draws
-    waiting_share: float = 0.0  # of a frame of Cycles, in which it prepares or saves
+    draws: bool = False  # True if EEVEE or Workbench has rendered the frame.
+    start_s: float = 0.0  # The first frame of a new Blender takes this much longer.
+    card_assists: bool = False  # True if the processor renders, and a card composites or draws.
+    waiting_share: float = 0.0  # Cycles spends this share of a frame on preparing and saving.
 
 
 class _Sample(NamedTuple):
@@ -63,26 +67,29 @@ class _Sample(NamedTuple):
 
 
 class FramesAtOnce:
-    """Learns from the frames of the present series: a job, or its probes for one value."""
+    """Finds by trial how many Blenders render the present series of frames fastest.
+
+    A series is a set of frames with comparable times: a job, or its probes for one sample count.
+    """
 
     def __init__(self, cores: int) -> None:
         self._cores = cores
-        self.is_in_use = False  # a person works at the machine, and needs its card
+        self.is_in_use = False  # True while a person works at the machine, and needs its card.
         self._begin("")
 
     def _begin(self, series: str) -> None:
         self._series = series
-        self._samples: list[_Sample] = []  # of the present measurement
-        self._frame_s: dict[int, float] = {}  # from frame to frame, for each count that was kept
+        self._samples: list[_Sample] = []
+        self._frame_s: dict[int, float] = {}  # This maps each kept Blender count to its frame time.
         self._rendered_s = 0.0
-        self._card_share: float | None = None  # the peak with the present count
+        self._card_share: float | None = None  # This is the card's peak memory share at this count.
         self._is_settled = False
         self._count = 1
         self._uses_card = False
-        self._cards = 1  # among which the Blenders are spread
+        self._cards = 1  # The Blenders are spread among this many cards.
         self._has_tried_cards = False
-        self.batch = 1  # frames that each Blender should get in one go
-        self.watches_card = False  # `add_card_memory` should be called now and then
+        self.batch = 1  # Each Blender should get this many frames in one go.
+        self.watches_card = False  # While this is True, `add_card_memory` should be called often.
 
     @property
     def count(self) -> int:
@@ -91,10 +98,13 @@ class FramesAtOnce:
 
     @property
     def _gives_way(self) -> bool:
-        return self.is_in_use and self._uses_card  # a low priority does not reach the card
+        return self.is_in_use and self._uses_card  # A low process priority has no effect on a card.
 
     def card_of(self, blender: int) -> int | None:
-        """Return the number of a Blender's card, both from 0; None: all, or else the best one."""
+        """Return the index of the card for the Blender with this index.
+
+        None means that no card is assigned: Blender uses all cards, or else the best one.
+        """
         return blender % self._cards if self._cards > 1 else None
 
     def begin(self, series: str) -> None:
@@ -102,11 +112,11 @@ class FramesAtOnce:
             self._begin(series)
 
     def time_frames(self, series: str, cost: FrameCost | None) -> None:
-        """Note what the frames of the last task took; None: unknown, as after trouble."""
+        """Set the batch size by the last task's frames. `cost` is None if it was not measured."""
         if series != self._series:
             return
         self.batch = 1 if cost is None else wanted_size(cost.seconds)
-        if cost is None:  # the time of a start or of a suspension would falsify the measurement
+        if cost is None:  # The time of a start or of a suspension would falsify the measurement.
             self._samples.clear()
 
     def add(
@@ -120,11 +130,12 @@ class FramesAtOnce:
         idle_cores: float = math.inf,
         frames: int = 1,
     ) -> None:
-        """Add a task of an open Blender; the first one of each takes longer and does not count.
+        """Add a finished task to the measurement, which may change the number of Blenders.
 
-        `running`: the Blenders that are at work and past their first frame, including this one.
-        `room_for_more`: how many more such Blenders fit into the machine's memory. `idle_cores`:
-        how many cores nothing used, neither this program nor others. `frames`: those of its batch.
+        The first task of each Blender takes longer, and must not be added. `running` counts the
+        Blenders at work that are past their first frame, including this one. `room_for_more` is how
+        many more such Blenders fit into the memory. `idle_cores` counts the cores that no program
+        has used. `frames` is the number of frames in the task's batch.
         """
         if series != self._series:
             return
@@ -140,21 +151,24 @@ class FramesAtOnce:
             self._judge(cost, room_for_more)
 
     def add_card_memory(self, used_share: float, blenders: int) -> None:
-        """Note which part of the card's memory is used, with so many Blenders open; 0: unknown."""
+        """Note which share of the card's memory `blenders` open Blenders use; 0 means unknown."""
         if not self.watches_card:
             return
         if used_share > FULL_CARD_SHARE:
             self.step_back(blenders)
-        if self._samples:  # else some Blenders are still loading the scene
+        if self._samples:  # Without samples, some Blenders are still loading the scene.
             self._card_share = max(used_share, self._card_share or 0.0)
 
     def step_back(self, blenders: int) -> None:
-        """Stay below a number of Blenders for the rest of the series: they were too many."""
+        """Use fewer than `blenders` Blenders for the rest of the series, as that was too many."""
         if 1 < blenders <= self._count:
             self._settle(max((kept for kept in self._frame_s if kept < blenders), default=1))
 
     def _has_measured(self) -> bool:
-        """Only whole rounds count: Blenders that began together also end their frames together."""
+        """Return whether there are enough samples to judge the present number of Blenders.
+
+        Only whole rounds count, because Blenders that began together also end frames together.
+        """
         rounds, rest = divmod(len(self._samples) - 1, self._count)
         needed = _ROUNDS_ALONE if self._count == 1 else _ROUNDS_TOGETHER
         seconds = self._samples[-1].ended_s - self._samples[0].ended_s
@@ -182,7 +196,7 @@ class FramesAtOnce:
             self._settle(self._count)
 
     def _end_trial(self) -> None:
-        """Go back to fewer Blenders. If further cards were of no use, one may still be shared."""
+        """Go back to fewer Blenders. If more cards did not help, sharing one is still tried."""
         if self._count == self._cards:
             self._cards = 1
             self._try(1)
@@ -190,21 +204,21 @@ class FramesAtOnce:
             self.step_back(self._count)
 
     def _room_in_cores(self, cost: FrameCost, idle_cores: float) -> float:
-        """Return for how many more such Blenders cores are idle."""
-        # At least one: on a busy machine, Blender waits for its turn.
+        """Return how many more such Blenders the idle cores could serve."""
+        # Count at least one core: on a busy machine, Blender gets less than it could use.
         used_cores = max(cost.processor_s / max(cost.seconds, 0.001), 1.0)
         return min(self._cores - self._count * used_cores, idle_cores) / used_cores
 
     def _try_filling_processor(
         self, cost: FrameCost, room_in_cores: float, room_for_more: int
     ) -> None:
-        """Try one count, at once: Cycles gains with each idle core."""
+        """Try as many Blenders as fill the idle cores, in one step: Cycles gains from each core."""
         wanted = 1 + max(round(room_in_cores), int(room_in_cores >= _LEAST_ROOM))
         count = min(wanted, 1 + room_for_more, MOST)
         if count > 1 and cost.card_assists:
             self.watches_card = True
             if self._card_share is None:
-                return  # the next measurement looks again
+                return  # The card's memory is not known yet; the next measurement tries again.
             count = min(count, _fitting_on_card(self._card_share, 1))
         if count <= 1:
             self._settle(1)
@@ -219,7 +233,7 @@ class FramesAtOnce:
             self._try(count)
 
     def _try_more_on_card(self, cost: FrameCost, room_in_cores: float, room_for_more: int) -> None:
-        """Try up to twice as many on each card: only a trial shows when a card is busy."""
+        """Try up to twice as many Blenders on each card; only a trial shows if a card is busy."""
         room = min(math.floor(room_in_cores + 1 - _LEAST_ROOM_ON_CARD), room_for_more)
         on_each = self._count // self._cards
         may_wait = cost.draws or cost.waiting_share > _LEAST_WAITING
@@ -227,7 +241,7 @@ class FramesAtOnce:
         wait_s = _STARTS_BEFORE_TRIAL * cost.start_s - self._rendered_s
         self.watches_card = on_each > 1 or (more > 0 and wait_s < _WATCH_AHEAD_S)
         if more <= 0 or wait_s > 0 or self._card_share is None:
-            return  # the next measurement looks again
+            return  # The next measurement decides again.
         count = self._cards * min(on_each + more, _fitting_on_card(self._card_share, on_each))
         if count > self._count:
             self._try(count)
@@ -245,9 +259,9 @@ class FramesAtOnce:
 
 
 def _fitting_on_card(used_share: float, blenders: int) -> int:
-    """Return how many Blenders fit on a card of whose memory some use a part.
+    """Return how many Blenders fit on a card of whose memory `blenders` of them use `used_share`.
 
-    Windows does not tell what each program uses, so the memory of other programs counts as theirs.
+    Windows does not tell what each program uses, so the memory of other programs is included.
     """
     if not used_share:
         return MOST_ON_ONE_CARD

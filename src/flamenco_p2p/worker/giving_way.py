@@ -1,7 +1,7 @@
 """Keep tasks out of the way of the person at this machine, and the machine awake while they run.
 
-When somebody touches the machine, tasks of others are suspended or returned to the farm, at the
-next look. They go on when `machine_use` says so. The farm learns for whom this machine renders.
+When somebody touches the machine, the next check suspends other people's tasks, or returns them to
+the farm. They go on when `machine_use` says so. The farm learns for whom this machine renders.
 """
 
 from __future__ import annotations
@@ -36,7 +36,8 @@ from flamenco_p2p.worker.tasks.task_run import Stage, TaskRun
 log = logging.getLogger(__name__)
 
 LOOK_S: Final = 10.0
-LOOK_WHILE_RENDERING_S: Final = 1.0  # tasks of others; so they stop within two seconds
+# Other people's tasks thus stop within two seconds of any input.
+LOOK_WHILE_RENDERING_S: Final = 1.0
 
 
 _RENDERS: Final = {
@@ -49,33 +50,35 @@ PAUSE_S: Final = 10.0
 """The machine stays awake this long after a task: usually another one follows."""
 
 REFUSES_WITHIN_S: Final = 2.0
-"""A program that may not keep the machine awake has ended by then."""
+"""A program that is not permitted to keep the machine awake ends within this time."""
 
 ENDS_WITHIN_S: Final = 1.0
-"""Most programs end when their input does."""
+"""An inhibitor program gets this long to end after its input is closed; then it is terminated."""
 
 _WHY: Final = "Rendering for the farm"
 _UNTIL_END_OF_INPUT: Final = "cat"
-_SYSTEM_BUS: Final = Path("/run/dbus/system_bus_socket")  # without it, nothing suspends machines
-# Desktops ignore logind's inhibitors, or ask for a password when people send the machine to sleep.
+_SYSTEM_BUS: Final = Path("/run/dbus/system_bus_socket")  # Without it, nothing suspends a machine.
+# Desktops get their own programs: they ignore logind's inhibitors, or because of them ask for a
+# password when people send the machine to sleep.
 _GNOME_PROGRAM: Final = (
     *("gnome-session-inhibit", "--inhibit", "suspend", "--reason", _WHY, _UNTIL_END_OF_INPUT),
 )
 _DESKTOP_PROGRAMS: Final = {
-    # It gives its program an input that never ends.
+    # kde-inhibit gives its command an input that never ends, so `tail` watches this process.
     "KDE": ("kde-inhibit", "--power", "tail", "-f", "/dev/null", "--pid", str(os.getpid())),
     "GNOME": _GNOME_PROGRAM,
     "X-Cinnamon": _GNOME_PROGRAM,
     "MATE": ("mate-session-inhibit", *_GNOME_PROGRAM[1:]),
 }
 _LOGIND_PROGRAM: Final = ("systemd-inhibit", "--who=flamenco-p2p", f"--why={_WHY}", "--mode=block")
-# Without a login at the machine itself, such as over SSH, only this is allowed. It stops logind's
-# own timer, but not that of a login screen.
+# Without a login at the machine itself, such as over SSH, only this inhibitor is allowed. It stops
+# logind's own idle timer, but not the timer of a login screen.
 _ONLY_IDLE: Final = "--what=idle"
-# Both kinds together need another permission than the one that `ALLOW_AWAKE` gives.
+# "sleep" is also tried alone, as "idle:sleep" needs a permission that `ALLOW_AWAKE` does not give.
 _LOGIND_KINDS: Final = ("--what=idle:sleep", "--what=sleep", _ONLY_IDLE)
-_CONTINUOUS, _SYSTEM_REQUIRED = 0x80000000, 0x1  # of Windows' SetThreadExecutionState
-_holders: set[KeepAwake] = set()  # they share one thread, and so one such state
+_CONTINUOUS, _SYSTEM_REQUIRED = 0x80000000, 0x1  # These are flags of SetThreadExecutionState.
+# Windows has one execution state per thread, so it is only reset when the last holder is done.
+_holders: set[KeepAwake] = set()
 
 
 class UseSettings(Struct, frozen=True, kw_only=True):
@@ -87,7 +90,10 @@ class UseSettings(Struct, frozen=True, kw_only=True):
 
 
 class GivingWay:
-    """Watches the running tasks in `runs`, and keeps the machine awake for them."""
+    """Suspends or returns the tasks in `runs` while a person needs the machine.
+
+    It also keeps the machine awake while tasks are running.
+    """
 
     def __init__(
         self,
@@ -97,7 +103,7 @@ class GivingWay:
         options: WorkerOptions,
         close_idle: Callable[[], object],
     ) -> None:
-        """`close_idle`: ends what runs without a task, and the task that is only reserved."""
+        """`close_idle` is called to free memory: it ends idle Blenders and the reserved task."""
         self._farm = farm
         self._registry = registry
         self._keep_awake = keep_awake
@@ -108,7 +114,7 @@ class GivingWay:
         self._wake = asyncio.Event()
         self._looking = asyncio.Lock()
         self._has_looked = asyncio.Event()
-        self._is_known = False  # to the farm
+        self._is_known = False  # True once the worker has signed on, so the farm accepts reports.
         self._reported: Availability | None = None
         self.settings = UseSettings()
         self.judgement = Judgement()
@@ -116,11 +122,11 @@ class GivingWay:
         self.runs: set[TaskRun] = set()
 
     def look_soon(self) -> None:
-        """Look again at once: a task has begun, or the settings have changed."""
+        """Check the machine's use at once, as a task has begun or the settings have changed."""
         self._wake.set()
 
     def report_again(self) -> None:
-        """Tell a new manager, which may have been in another part of a split farm."""
+        """Repeat the report for a new manager, which may be from another part of a split farm."""
         self._reported = None
         self._has_looked.set()
 
@@ -141,7 +147,7 @@ class GivingWay:
             self._update_keep_awake()
 
     async def introduce(self) -> None:
-        """Tell the farm, which may be another one than before, for whom this machine renders."""
+        """Tell the farm after a sign-on for whom this machine renders; it may be another farm."""
         if self._sensor is not None:
             self._is_known, self._reported = True, None
             await self.look()
@@ -162,7 +168,7 @@ class GivingWay:
             await clock.aligned_wait(self._wake, pause_s)
 
     async def look(self) -> None:
-        """Look once, and suspend or continue tasks."""
+        """Check once whether a person needs the machine, and suspend or resume tasks."""
         if self._sensor is not None:
             async with self._looking:
                 self._judge(await self._sensor.look(self._registry.pids()))
@@ -200,13 +206,13 @@ class GivingWay:
     async def _stop(self, run: TaskRun) -> None:
         """Suspend a task, or return it if its memory or graphics card is needed."""
         if self.judgement.may_hold and not uses_card(run.programs, run.commands.device_need):
-            run.suspend()  # at once: measuring the memory takes a while
+            run.suspend()  # Suspend first, as measuring the memory takes a while.
             if await asyncio.to_thread(has_roomy_memory):
                 return
         run.hand_back(f"Its machine is {self.judgement.reason}")
 
     async def _report_changes(self) -> None:
-        """Tell the farm, apart from looking: people do not wait until it answers."""
+        """Report changes to the farm in a loop of its own, so people never wait for its answer."""
         while True:
             await self._has_looked.wait()
             self._has_looked.clear()
@@ -222,7 +228,7 @@ class GivingWay:
             held=tuple(sorted(filter(None, held))),
         )
         if self._is_known and availability != self._reported:
-            self._reported = availability  # `report_again` may be called before the answer
+            self._reported = availability  # Set this first: `report_again` may reset it meanwhile.
             try:
                 await self._farm.report_availability(availability)
             except FarmError as error:
@@ -233,8 +239,9 @@ class GivingWay:
 class KeepAwake:
     """Keeps this machine from falling asleep by itself while needed, and for `pause_s` afterwards.
 
-    `commands`: programs that do so while they run, best first; None: those of this system. On
-    desktops, people can still send it to sleep. If the system refuses, a warning says what to set.
+    `commands` are programs that keep it awake while they run, best first; None chooses those of
+    this system. On desktops, people can still send the machine to sleep. If the system refuses, a
+    warning says what to set.
     """
 
     def __init__(
@@ -309,7 +316,7 @@ def inhibitors(
 ) -> Sequence[Sequence[str]]:
     """Return the commands that keep a machine awake while their input is open, best first.
 
-    `desktop`: the names in XDG_CURRENT_DESKTOP, separated by colons.
+    `desktop` is the value of XDG_CURRENT_DESKTOP: names, separated by colons.
     """
     if platform == "darwin":
         return (("caffeinate", "-i", _UNTIL_END_OF_INPUT),)
@@ -324,7 +331,7 @@ def inhibitors(
 
 
 async def _start(command: Sequence[str]) -> asyncio.subprocess.Process | None:
-    """Start the program; it also ends when this one does, because that closes its input."""
+    """Start an inhibitor program. It ends with this process, because that closes its input."""
     try:
         return await asyncio.create_subprocess_exec(
             *command,
@@ -346,7 +353,7 @@ async def _end(child: asyncio.subprocess.Process) -> None:
         async with asyncio.timeout(ENDS_WITHIN_S):
             await child.wait()
     except (TimeoutError, asyncio.CancelledError) as reason:
-        if sys.platform != "win32":  # it needs no such program
+        if sys.platform != "win32":  # Windows has no `killpg`, and uses no inhibitor program.
             with suppress(ProcessLookupError):
                 os.killpg(child.pid, signal.SIGTERM)
         await child.wait()

@@ -42,7 +42,7 @@ _ENDS_RESERVATION: Final = (NothingToDo, StateWanted, sm.StopRequested, sm.Finis
 _ENDS_TASKS_BESIDE: Final = (sm.SignOn, sm.FlushOutbox, sm.ReportState, sm.SignOff)
 
 _CAUSE: Final = ContextVar("cause", default=0)
-"""The number of the event whose instruction has started this asyncio task; 0: none has."""
+"""The number of the event whose instruction has started this asyncio task, or 0."""
 
 _LONG_POLL_S: Final = 30
 _CREDENTIALS_FILE: Final = "credentials.json"
@@ -59,7 +59,7 @@ class WorkerLoop:
         self.requests = FarmRequests(self._farm, options, self._runner)
         self._machine = WorkerStateMachine(once=options.once)
         self._events: asyncio.Queue[tuple[Event, int]] = asyncio.Queue()
-        self._pending: dict[str, asyncio.Task[None]] = {}  # one request of each kind
+        self._pending: dict[str, asyncio.Task[None]] = {}  # Each kind has at most one request.
         self._ended = asyncio.Event()
 
     async def stop(self) -> None:
@@ -81,7 +81,7 @@ class WorkerLoop:
         """Use these programs from the next task on. An idle worker tells the farm now."""
         self._runner.programs = programs
         self._post(sm.ProgramsChanged())
-        self.requests.end_long_poll()  # jobs may wait for them, or for their graphics cards
+        self.requests.end_long_poll()  # Waiting jobs may need the new programs or their cards.
 
     def rename(self, name: str) -> None:
         """Tell the farm a new name at the next sign-on, which an idle worker does now."""
@@ -98,7 +98,7 @@ class WorkerLoop:
             await self.early_blender.start(argv, is_awaited=is_own)
 
     async def run(self) -> State:
-        """Run tasks until the worker leaves; return `OFFLINE` (told to, or stopped) or `RESTART`.
+        """Run tasks until the worker leaves, and return why: `OFFLINE` or `RESTART`.
 
         If cancelled, the worker ends its programs and does not sign off.
         """
@@ -108,7 +108,7 @@ class WorkerLoop:
                 self._post(sm.Started(known=is_registered))
                 return await self._handle_events()
         finally:
-            _CAUSE.set(0)  # the caller may run another worker
+            _CAUSE.set(0)  # The caller may run another worker, whose events are numbered anew.
             self._ended.set()
 
     def _post(self, event: Event) -> None:
@@ -170,7 +170,7 @@ class FarmRequests:
         self.task_types = options.task_types
         self.has_signed_on = self._has_just_registered = False
         self._long_poll: asyncio.Timeout | None = None
-        # The secret and the idempotency key of a registration without an answer yet.
+        # This keeps the secret and the idempotency key of a registration until it is answered.
         self._pending: tuple[str, str] | None = None
 
     def end_long_poll(self) -> None:
@@ -184,20 +184,23 @@ class FarmRequests:
             await asyncio.sleep(request.seconds * random.uniform(0.9, 1.1))  # noqa: S311 - no secret
             request = request.then
         if isinstance(request, _ENDS_TASKS_BESIDE):
-            await self._runner.finish_beside()  # the farm would take these tasks from the worker
-        if not isinstance(request, sm.AskMayRun):  # else it would get their frames again
+            # After such a request, the farm would take the parallel tasks away from the worker.
+            await self._runner.finish_beside()
+        # Dropped tasks report first, or the farm would hand out their finished frames again.
+        if not isinstance(request, sm.AskMayRun):
             await self._runner.until_dropped()
         try:
             return await self._perform(request)
         except FarmSaid as error:
             is_unknown = isinstance(request, _REGISTER_IF_REFUSED) and error.answered == 403
-            if is_unknown and not self._has_just_registered:  # usual after `leave` and a removal
+            if is_unknown and not self._has_just_registered:  # This is usual after a removal.
                 log.info("the farm does not know this worker, so it registers again")
             else:
                 log.warning("%s: %d, %s", type(request).__name__, error.answered, error)
             return sm.Failed(request, error.answered)
         except FarmError as error:
-            is_silent = isinstance(error, FarmUnreachable)  # its advice is to start this very node
+            # The text of `FarmUnreachable` advises starting a node, but this node is running.
+            is_silent = isinstance(error, FarmUnreachable)
             why = "the farm does not answer yet" if is_silent else error
             log.info("%s: %s", type(request).__name__, why)
             return sm.Failed(request, None)
@@ -236,7 +239,7 @@ class FarmRequests:
                 assert_never(request)
 
     async def _report_state(self, state: State) -> Event:
-        if state is not State.AWAKE:  # people may need the memory
+        if state is not State.AWAKE:  # People may need Blender's memory while the worker sleeps.
             await self._runner.slot.resident_blender.close()
         await self._farm.state_changed(state)
         return sm.StateReported()
@@ -246,12 +249,14 @@ class FarmRequests:
         try:
             async with asyncio.timeout(None) as self._long_poll:
                 answer = await self._farm.schedule_task(wait_s=_LONG_POLL_S, running=running)
-        except TimeoutError:  # by `end_long_poll`; the sign-on returns a task that was on its way
+        except TimeoutError:
+            # `end_long_poll` has ended the wait. If a task was on its way here, the next sign-on
+            # gives it back to the farm.
             return NothingToDo(held=True)
         finally:
             self._long_poll = None
         if isinstance(answer, AssignedTask) and answer.uuid in running:
-            return NothingToDo(held=False)  # an older manager gives the same task again
+            return NothingToDo(held=False)  # An older manager hands out a running task again.
         return answer
 
     async def _ask_for_next_task(self, after: str) -> Event:

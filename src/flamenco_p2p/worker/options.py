@@ -1,4 +1,4 @@
-"""What a worker is started with."""
+"""The options with which a worker is started."""
 
 from __future__ import annotations
 
@@ -18,13 +18,14 @@ class WorkerOptions(Struct, frozen=True, kw_only=True):
     name: str
     software: str
     is_temporary: bool = False
-    programs: Programs  # these and the task types may change later
+    programs: Programs  # The programs and the task types may change while the worker runs.
     task_types: Sequence[str] = ("blender", "ffmpeg", "file-management", "misc")
     node_id: bytes | None = None
-    can_restart: bool = False  # it is started again when it ends with `RESTART`
-    once: bool = False  # it runs at most one task
-    oom_score_adjust: int | None = None  # for the programs of tasks, 0 to 1000; None: unchanged
-    file_provider: TaskFileProvider | None = None  # None: it cannot download the files of jobs
-    sensor: PresenceSensor | None = None  # None: it renders whatever people do
-    person: str = ""  # USER@HOST of this machine's person
+    can_restart: bool = False  # True if the worker is started again after it ends with `RESTART`.
+    once: bool = False  # If True, the worker runs at most one task.
+    oom_score_adjust: int | None = None  # Programs of tasks get this OOM score, unless it is None.
+    # Without a provider, no job files are downloaded.
+    file_provider: TaskFileProvider | None = None
+    sensor: PresenceSensor | None = None  # Without a sensor, the worker never gives way to people.
+    person: str = ""  # This is USER@HOST of the person who uses this machine.
     started_by_hand: bool = False

@@ -14,16 +14,20 @@ from flamenco_p2p.worker.programs import BlenderRequirement, NoBlender, Programs
 
 
 async def own_blenders(data_dir: Path, named: str = "") -> Programs:
-    """`named`: the artist's Blender, if it may be in no usual place."""
+    """Find the Blenders of this machine. `named` adds the path of the artist's own Blender."""
     settings = await asyncio.to_thread(load_config, data_dir, {}, {})
     copies = await asyncio.to_thread(CopyFolder(data_dir).blenders)
-    script = start_script(data_dir, named)  # the add-on saves one if `named` may need it
+    # The add-on saves this script if the named Blender may need it to start.
+    script = start_script(data_dir, named)
     artists = [str(script), named] if await asyncio.to_thread(script.exists) else [named]
     return await find_blenders([*filter(None, artists), *settings.config.blenders], copies)
 
 
 async def blender_for_keys(data_dir: Path, named: str, saved_by: tuple[int, int]) -> Sequence[str]:
-    """Return the command of the Blender for a file; nothing if that cannot make keys."""
+    """Return the command of a Blender that can make the frame keys of a file; () if there is none.
+
+    `saved_by` is the version of the Blender that has saved the file.
+    """
     programs = await own_blenders(data_dir, named)
     blender = programs.choose_blender(BlenderRequirement(saved_by, newer_allowed=True))
     return () if isinstance(blender, NoBlender) or blender.version < KEYS_SINCE else blender.argv

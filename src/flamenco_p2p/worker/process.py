@@ -1,7 +1,7 @@
 """Run a program, and end it together with all programs that it started.
 
-Programs run in a process group of their own with a lower priority than this one. They also end if
-the caller is cancelled, and `kill_orphans` ends those that a crashed worker left behind. On
+Programs run in a process group of their own, with a lower priority than this process. They also end
+if the caller is cancelled, and `kill_orphans` ends those that a crashed worker left behind. On
 Windows, programs that outlive their parent are not found.
 """
 
@@ -44,23 +44,25 @@ log = logging.getLogger(__name__)
 GRACE_S: Final = 0.3
 """Time for a cancelled program to end by itself before it is killed."""
 
-NICE_INCREMENT: Final = 5  # people and the node come first; alone, a render is as fast as ever
+NICE_INCREMENT: Final = 5  # People and the node come first; an idle machine renders as fast.
 
 LOWEST_NICE_INCREMENT: Final = 19
 
 _MAX_LINE_BYTES: Final = 40 * 1024
-_MAX_QUEUED_CHUNKS: Final = 8  # of up to 256 KiB; with more, the program has to wait
-_SMALL_CHUNK_BYTES: Final = 16 * 1024  # a quarter of a pipe: the program need not wait
+# With more unread chunks (up to 256 KiB each), the program must wait.
+_MAX_QUEUED_CHUNKS: Final = 8
+# Reading may pause after a smaller chunk: it is a quarter of a pipe, so the program does not block.
+_SMALL_CHUNK_BYTES: Final = 16 * 1024
 _FIRST_GATHER_S: Final = 0.001
 _LONGEST_GATHER_S: Final = 0.016
-_OUTPUT_DRAIN_S: Final = 1.0  # after the program's end, for output still in the pipe
-_KILL_WAIT_S: Final = 5.0  # only a process stuck in the kernel takes longer
+_OUTPUT_DRAIN_S: Final = 1.0  # After a program's end, its pipe is read for up to this time.
+_KILL_WAIT_S: Final = 5.0  # Only a process that is stuck in the kernel takes longer to die.
 _POLL_S: Final = 0.02
-_START_TIME_TOLERANCE_S: Final = 2.0  # setting the clock shifts the start times of all processes
+_START_TIME_TOLERANCE_S: Final = 2.0  # Setting the clock shifts the start times of all processes.
 
 _suspended: Final[set[int]] = set()
 
-_SCRATCH_PREFIX: Final = "flamenco-p2p-of-"  # followed by the id of the owning process
+_SCRATCH_PREFIX: Final = "flamenco-p2p-of-"  # The id of the owning process follows this prefix.
 
 
 class CannotStart(Exception):
@@ -79,13 +81,15 @@ async def run(
     on_output: Callable[[bytes], None] | None = None,
     keeps_priority: bool = False,
 ) -> int:
-    """Run `argv` and return its exit status (-N: ended by signal N).
+    """Run `argv` and return its exit status, which is -N if signal N has ended it.
 
     `on_line` gets stdout and stderr together, without line ends. If it raises, or if the caller is
-    cancelled, the whole process group is ended first. `on_end` is called once all processes are
-    gone. `on_stdin` gets the program's stdin, which is empty otherwise. `on_output` gets the output
-    in place of `on_line`, without the cost of splitting it. `keeps_priority`: until the caller
-    uses `lower_priority`. Raises `CannotStart`.
+    cancelled, the whole process group is ended first. `on_output` gets the raw output in place of
+    `on_line`, without the cost of splitting it. `on_stdin` gets the program's stdin, which is empty
+    otherwise. `on_end` is called once all processes are gone.
+
+    With `keeps_priority`, the program has its full priority until the caller uses `lower_priority`.
+    Raises `CannotStart`.
     """
     async with scratch_variables() as variables:
         env = {**(os.environ if env is None else env), **variables}
@@ -116,7 +120,10 @@ async def run(
 
 
 async def collect_output(argv: Sequence[str], lines: list[str], **options: Any) -> int:
-    """Do what `run` does, and add the lines that are not blank to a list, which outlasts errors."""
+    """Run a program like `run`, and append its non-blank output lines to `lines`.
+
+    The caller passes the list, so that it still has the output after an error or a timeout.
+    """
 
     async def on_line(line: str) -> None:
         if line.strip():
@@ -136,7 +143,7 @@ def process_identity(pid: int) -> tuple[int, float] | None:
 async def kill_orphans(children: Iterable[tuple[int, float]]) -> list[int]:
     """End programs that a crashed worker left behind; return the ids of those that were running.
 
-    `children`: pairs of `process_identity`. A newer process with the same id is left alone.
+    `children` are results of `process_identity`. A newer process with the same id is left alone.
     """
     ended = []
     for pid, started_s in children:
@@ -149,7 +156,7 @@ async def kill_orphans(children: Iterable[tuple[int, float]]) -> list[int]:
 
 def suspend(pid: int) -> None:
     """Stop a program of `run` and all that it started, until `resume`. It keeps its memory."""
-    if pid not in _suspended:  # Windows would need as many calls of `resume`
+    if pid not in _suspended:  # Windows counts suspensions, and would need as many resumptions.
         _suspended.add(pid)
         _suspend_group(pid)
 
@@ -160,7 +167,7 @@ def resume(pid: int) -> None:
 
 
 def is_suspended(pid: int) -> bool:
-    """Return whether `suspend` has stopped a program. Others that are stopped hang."""
+    """Return whether `suspend` has stopped a program, so that it is not taken for hanging."""
     return pid in _suspended
 
 
@@ -283,7 +290,7 @@ async def _forward_output(
         except TimeoutError:
             break
         if chunk is None:
-            # Programs that it left running could keep the pipe open for ever.
+            # The program has ended, but children that it left could keep the pipe open for ever.
             await _end(child)
         elif not chunk:
             end_of_output = True
@@ -311,7 +318,8 @@ if sys.platform == "win32":
 
     _MAY_SET_INFORMATION: Final = 0x200
     _POWER_THROTTLING: Final = 4
-    _NOT_THROTTLED: Final = (ctypes.c_uint32 * 3)(1, 1, 0)  # version; about the speed; off
+    # The fields are the version, the mask for "execution speed", and the state "off".
+    _NOT_THROTTLED: Final = (ctypes.c_uint32 * 3)(1, 1, 0)
 
     _OWN_GROUP: Final[dict[str, Any]] = {
         "creationflags": subprocess.CREATE_NEW_PROCESS_GROUP
@@ -370,7 +378,7 @@ else:
     def lower_priority(pid: int, increment: int = NICE_INCREMENT) -> None:
         """Lower the priority of the process group; programs that it starts inherit this."""
         nice = min(os.getpriority(os.PRIO_PROCESS, 0) + increment, LOWEST_NICE_INCREMENT)
-        with suppress(OSError):  # the program has already ended
+        with suppress(OSError):  # The program has already ended.
             os.setpriority(os.PRIO_PGRP, pid, max(nice, os.getpriority(os.PRIO_PROCESS, pid)))
         _ = asyncio.get_running_loop().run_in_executor(None, _lower_session_priority, pid)
 
@@ -379,14 +387,14 @@ else:
         lower_priority(pid, LOWEST_NICE_INCREMENT)
 
     def _lower_session_priority(pid: int) -> None:
-        """Do the same for the session, as Linux may share the processor among sessions first."""
+        """Give a program's session its priority, as Linux may first share the CPU by sessions."""
         written = None
-        with suppress(OSError):  # the program has ended, or this system has no such priority
+        with suppress(OSError):  # The program has ended, or this system has no session priorities.
             while written != (nice := max(0, os.getpriority(os.PRIO_PROCESS, pid))):
                 try:
                     Path(f"/proc/{pid}/autogroup").write_text(str(nice), "ascii")
                     written = nice
-                except BlockingIOError:  # ordinary users may do this ten times a second
+                except BlockingIOError:  # Ordinary users may only write this ten times a second.
                     time.sleep(0.1)
 
     def _suspend_group(pid: int) -> None:
@@ -404,7 +412,7 @@ else:
                 await asyncio.sleep(_POLL_S)
                 polls -= 1
                 alive = _signal_group(pid, 0)
-        finally:  # also when cancelled once more
+        finally:  # The group is killed even if this coroutine is cancelled while it waits.
             _signal_group(pid, signal.SIGKILL)
 
     def _signal_group(pid: int, number: int) -> bool:
@@ -418,7 +426,7 @@ else:
 
 @asynccontextmanager
 async def scratch_variables() -> AsyncIterator[Mapping[str, str]]:
-    """Yield environment variables that name a new folder; delete it at the end.
+    """Yield environment variables that name a new temporary folder; delete it at the end.
 
     Killed programs, such as an open Blender, never delete their temporary files. There are no
     variables if no folder can be created: most programs run without one.
@@ -462,19 +470,19 @@ def delete_abandoned() -> None:
         owner = path.name.removeprefix(_SCRATCH_PREFIX).partition("-")[0]
         if owner.isdecimal() and _is_abandoned(path, int(owner)):
             delete_tree(path, ignore_errors=True)
-            with suppress(OSError):  # it was no file of `keep_file`
+            with suppress(OSError):  # Only a file left by `keep_file` is still there to unlink.
                 path.unlink()
 
 
 def _create_scratch_folder() -> str:
     folder = tempfile.mkdtemp(prefix=f"{_SCRATCH_PREFIX}{os.getpid()}-")
-    Path(folder).chmod(0o1777)  # as /tmp, because tasks may run with another user's rights
+    Path(folder).chmod(0o1777)  # Like /tmp, it is open to all: tasks may run as another user.
     mark_folder(Path(folder))
     return folder
 
 
 def _is_abandoned(path: Path, owner: int) -> bool:
-    """Return whether the owner has ended. Its id may belong to a newer process meanwhile."""
+    """Return whether the process `owner` has ended. A newer process may have its id by now."""
     try:
         return psutil.Process(owner).create_time() > path.stat().st_ctime + _START_TIME_TOLERANCE_S
     except psutil.NoSuchProcess:

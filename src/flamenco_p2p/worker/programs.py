@@ -31,16 +31,17 @@ from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.drawing import FIRST_WITH_VULKAN, DrawingSetup
 from flamenco_p2p.worker.ffmpeg_arguments import H264
 
-BlenderKind = Literal["configured", "installed", "copied", "embedded"]  # in order of preference
+# The kinds are listed in the order of preference.
+BlenderKind = Literal["configured", "installed", "copied", "embedded"]
 FfmpegKind = Literal["installed", "copied", "embedded"]
 
 EMBEDDED_SCRIPT: Final = loader.FOLDER / "embedded_blender.py"
 
-# For a program that uses neither processor nor disk. A new one waits while another process checks
-# it: a virus scanner, or macOS itself.
+# A program counts as stuck after this long without using processor or disk. A new program gets more
+# time, as it waits while a virus scanner, or macOS itself, checks it.
 _NEW_IDLE_LIMIT_S: Final = 120.0
 _IDLE_LIMIT_S: Final = _NEW_IDLE_LIMIT_S if sys.platform == "darwin" else 15.0
-_ANSWER_LIMIT_S: Final = 300.0  # for the first start of about 800 MB from a slow disk
+_ANSWER_LIMIT_S: Final = 300.0  # A first start may load about 800 MB from a slow disk.
 _VERSION: Final = re.compile(r"^Blender (\d+)\.(\d+)(?:\.(\d+))?")
 _ENCODER: Final = re.compile(r"^ *[VAS][.A-Z]{5} ([^ =]+) ")
 _MISSING_LIBRARY: Final = re.compile(r"(\S+): cannot open shared object file")
@@ -60,12 +61,14 @@ _LIBRARIES_FEDORA: Final = (
 Version = tuple[int, int, int]
 
 MAX_WRAPPER_BYTES: Final = 1_000_000
-"""A smaller file starts another program (as with snap) or uses libraries for most of its work:
-these may change without it."""
+"""A smaller program is only a launcher (as with snap), or leaves its work to libraries.
+
+Its answers can change while its own file stays the same, so they are not simply cached.
+"""
 
 _SYSTEM_PROGRAMS: Final = "/usr/bin"
 _SYSTEM_LIBRARIES: Final = "/etc/ld.so.cache"
-"""Linux writes this list anew whenever packages add, replace or remove libraries."""
+"""Linux rewrites this file whenever packages add, replace or remove libraries."""
 
 STORE_PROBLEM: Final = (
     "Blender from the Microsoft Store cannot render for the farm, as Windows does not let other "
@@ -86,70 +89,72 @@ class BlenderProgram(Struct, frozen=True):
     version: Version
     kind: BlenderKind
     argv: tuple[str, ...]
-    path: str  # as shown to people
-    devices: RenderDevices | None = None  # None: not probed yet, see `blender/devices`
-    drawing: DrawingSetup | None = None  # likewise, or it has no choice
+    path: str  # This is only shown to people; `argv` starts the program.
+    devices: RenderDevices | None = None  # None until `blender/devices` has probed this Blender.
+    # None until probed, or if Blender has no choice of back end.
+    drawing: DrawingSetup | None = None
 
     @property
     def may_choose_backend(self) -> bool:
-        """Whether its command line can choose between Vulkan and OpenGL. That of `bpy` cannot."""
+        """Whether its command line can choose Vulkan or OpenGL; the embedded Blender's cannot."""
         is_program = self.kind != "embedded" and not runs_on("darwin")
         return is_program and self.version[:2] >= FIRST_WITH_VULKAN
 
     def lacking_for(self, need: DeviceNeed) -> tuple[str, ...]:
-        """Return the features that a job needs and that it is known to lack."""
+        """Return the features that a job needs and that this Blender is known to lack."""
         return () if self.devices is None else self.devices.lacking_for(need)
 
     def lacks_card(self, need: DeviceNeed) -> bool:
-        """Return whether it is known to have no graphics card for a job that wants one."""
+        """Return whether a job wants a graphics card, and this Blender is known to have none."""
         return need.gpu and self.devices is not None and not self.devices.cards_for(need)
 
 
 class FfmpegProgram(Struct, frozen=True):
     kind: FfmpegKind
     path: str
-    encoders: frozenset[str] = frozenset()  # empty if unknown
+    encoders: frozenset[str] = frozenset()  # This is empty if the encoders are unknown.
 
 
 class BlenderRequirement(Struct, frozen=True):
-    version: tuple[int, int] | None  # major and minor; None: unknown
+    version: tuple[int, int] | None  # This is Blender's major and minor version; None if unknown.
     newer_allowed: bool
 
 
 class NoBlender(Struct, frozen=True):
-    reason: str  # why none of this machine's is suitable, in sentences
+    reason: str  # These sentences say why no Blender of this machine is suitable.
 
 
 class Programs(Struct, frozen=True):
-    """All programs found. `missing`: sentences about programs that cannot be used.
+    """The Blenders and FFmpegs of this machine, and what has gone wrong with them so far.
 
-    `unsuitable`: by .blend and requirement, the commands of Blenders that turned out to lack
-    something. `without_optix`: the .blend files, with their needs, that CUDA rendered after OptiX
-    had failed. `denoised_by_processor`: those for which the card had no memory left to denoise.
-    `without_vulkan`: those that OpenGL drew after Vulkan had failed.
-    `without_keys`: the rounds of jobs (`HoldOrder`) whose keys have ended a Blender.
-    `in_safe_mode`: the jobs in which a Blender has given up, or saved a frame unasked.
-    `keeps_scene`: the jobs whose scene Cycles has kept here; False once it must not do so again.
-    All copies share these.
+    `missing` has sentences about programs that cannot be used. The fields from `unsuitable` on
+    remember failures, so that later tasks avoid them. All copies of the record share these fields.
     """
 
     blenders: tuple[BlenderProgram, ...] = ()
     ffmpeg: FfmpegProgram | None = None
-    """If there are several: the one that makes videos for all players."""
+    """The preferred FFmpeg; if possible, one that has H.264, which all players support."""
     other_ffmpeg: FfmpegProgram | None = None
     missing: tuple[str, ...] = ()
     libraries_missing: bool = False
     """Whether only system libraries are missing for the embedded Blender."""
     has_store_blender: bool = False
     more: MorePrograms = NO_MORE_PROGRAMS
+    # This maps a .blend and its requirement to the commands of Blenders that lacked something.
     unsuitable: dict[tuple[str, BlenderRequirement | None], set[tuple[str, ...]]] = field(
         default_factory=dict
     )
+    # CUDA has rendered these .blend files, with these needs, after OptiX had failed.
     without_optix: set[tuple[str, DeviceNeed]] = field(default_factory=set)
+    # For these .blend files, the card had no memory left to denoise.
     denoised_by_processor: set[str] = field(default_factory=set)
+    # OpenGL has drawn these .blend files after Vulkan had failed.
     without_vulkan: set[str] = field(default_factory=set)
+    # In these rounds of jobs (see `HoldOrder`), a Blender has ended while it made frame keys.
     without_keys: set[str] = field(default_factory=set)
+    # In these jobs, a Blender has given up, or has saved a frame that was not requested.
     in_safe_mode: set[str] = field(default_factory=set)
+    # This has the jobs whose scene Cycles has kept here; False means that it must not do so again.
     keeps_scene: dict[str, bool] = field(default_factory=dict)
 
     def without(self, commands: Collection[tuple[str, ...]]) -> Programs:
@@ -162,11 +167,11 @@ class Programs(Struct, frozen=True):
     def choose_blender(
         self, required: BlenderRequirement | None, device: DeviceNeed = NO_DEVICE_NEED
     ) -> BlenderProgram | NoBlender:
-        """Return a Blender of the same minor series, else the next newer one if that is allowed.
+        """Choose the Blender for a job: the required minor series, or if allowed the next newer.
 
-        Never an older one: it would refuse the file or crash. One with all features that the job
-        needs comes first, then one that can use the graphics card. Among equal ones, a configured
-        Blender comes before an installed one, and that before the embedded one; then the newest.
+        An older Blender is never chosen, as it would refuse the file or crash. Having all features
+        that the job needs counts first, and then being able to use the graphics card. Among equals,
+        a configured Blender comes before an installed, copied or embedded one; then the newest.
         """
         if not self.blenders:
             return NoBlender(" ".join(self._no_blender_messages()))
@@ -197,24 +202,24 @@ class Programs(Struct, frozen=True):
         )
 
     def named_blender(self, path: str) -> str:
-        """Return the program for a path in a job: its copy, if it is on another machine."""
+        """Return the Blender for a path that a job names: the path itself, or the local copy."""
         copies = self.more.copied_blenders.items()
         copy = next((copy for copy, origin in copies if origin == path), None)
         return path if copy is None or Path(path).exists() else copy
 
     def ffmpeg_for_encoder(self, encoder: str) -> FfmpegProgram | None:
-        """Return the FFmpeg for a video: the second one only if it alone has the encoder."""
+        """Return the preferred FFmpeg, or the other FFmpeg if only that has the encoder."""
         other = self.other_ffmpeg
         if self.ffmpeg is None or encoder in self.ffmpeg.encoders or other is None:
             return self.ffmpeg
         return other if encoder in other.encoders else self.ffmpeg
 
     def runnable_task_types(self, task_types: Sequence[str]) -> tuple[str, ...]:
-        """The worker asks only for these, so that no task fails here for lack of a program."""
+        """Return the task types that this machine has programs for; the worker asks for these."""
         unavailable = set()
         if not self.blenders or self.more.awaits_blender:
             unavailable.add("blender")
-        if self.ffmpeg is None and not self.blenders:  # Blender contains an FFmpeg
+        if self.ffmpeg is None and not self.blenders:  # Without FFmpeg, Blender can encode videos.
             unavailable.add("ffmpeg")
         return tuple(kind for kind in task_types if kind not in unavailable)
 
@@ -266,7 +271,10 @@ async def find_blenders(
 async def find_programs(
     extra_blenders: Sequence[str] = (), more: MorePrograms = NO_MORE_PROGRAMS
 ) -> Programs:
-    """Return this machine's programs, in some seconds. `extra_blenders`: from the settings."""
+    """Find this machine's Blenders and FFmpegs, which may take some seconds.
+
+    `extra_blenders` are the paths that the settings name.
+    """
     async with asyncio.TaskGroup() as tasks:
         named = (*extra_blenders, *more.own_blenders)
         blenders = tasks.create_task(find_blenders(named, more.copied_blenders))
@@ -276,7 +284,7 @@ async def find_programs(
 
 
 async def why_not_working(kind: Literal["blender", "ffmpeg"], path: str) -> str:
-    """Start a new program; return its error if it does not tell its version, else ""."""
+    """Test a new program by asking for its version; return its error, or "" if it works."""
     option = "--version" if kind == "blender" else "-version"
     lines = await _program_output((path, option), is_new=True)
     if _parse_version(lines) or any(line.startswith("ffmpeg version ") for line in lines):
@@ -362,7 +370,7 @@ async def find_ffmpegs(copied: Sequence[str] = ()) -> list[FfmpegProgram]:
 async def _probe_ffmpeg(kind: FfmpegKind, path: str) -> FfmpegProgram | None:
     known = await asyncio.to_thread(cached_answer, path)
     if not known:
-        lines = await _program_output((path, "-encoders"))  # it also prints its version
+        lines = await _program_output((path, "-encoders"))  # FFmpeg also prints its version here.
         if not any(line.startswith("ffmpeg version ") for line in lines):
             return None
         known = " ".join(name[1] for line in lines if (name := _ENCODER.match(line)))
@@ -415,7 +423,10 @@ def cache_answer(program: str, answer: str) -> None:
 
 
 def _cache_file(program: str) -> Path:
-    """Its name depends on the machine, as several machines may share a home folder."""
+    """Return the file that caches a program's answer.
+
+    The name depends on the machine, as several machines may share a home folder.
+    """
     identity = (*program_identity(program), *_system_libraries(program))
     name = hashlib.sha256(repr(identity).encode()).hexdigest()[:32]
     return cache_folder() / "blenders" / name
@@ -424,13 +435,13 @@ def _cache_file(program: str) -> Path:
 def _system_libraries(program: str) -> tuple[int, ...]:
     """Return a value that changes with the libraries of a small program from a Linux package.
 
-    Empty for other programs. Blocks. Raises `OSError`.
+    The value is empty for other programs. Blocks. Raises `OSError`.
     """
     file = real_path(program)
     if str(file.parent) != _SYSTEM_PROGRAMS or file.stat().st_size >= MAX_WRAPPER_BYTES:
         return ()
     with file.open("rb") as content:
-        if content.read(4) != b"\x7fELF":  # a script that starts another program
+        if content.read(4) != b"\x7fELF":  # This is a script that starts another program.
             return ()
     return (Path(_SYSTEM_LIBRARIES).stat().st_mtime_ns,)
 
@@ -461,7 +472,7 @@ def installed_blenders() -> Iterator[Path]:
         ]
     roots += [(library / "steamapps/common/Blender", program) for library in _steam_libraries()]
     for root, pattern in roots:
-        with suppress(OSError):  # such as a library on a drive that is locked or gone
+        with suppress(OSError):  # A Steam library may be on a drive that is locked or gone.
             for path in sorted(root.glob(pattern)):
                 if path.is_file() and os.access(path, os.X_OK):
                     yield path
@@ -481,7 +492,8 @@ def _steam_folders() -> Iterator[Path]:
 
         with suppress(OSError), winreg.OpenKey(winreg.HKEY_CURRENT_USER, _STEAM_KEY) as key:
             yield Path(winreg.QueryValueEx(key, "SteamPath")[0])
-        if programs := os.environ.get("PROGRAMFILES(X86)"):  # for a node of another user
+        # The registry key is missing if the node runs as another user, so try the usual place.
+        if programs := os.environ.get("PROGRAMFILES(X86)"):
             yield Path(programs, "Steam")
     else:
         yield from (Path.home() / folder for folder in _STEAM_FOLDERS)

@@ -1,7 +1,7 @@
 """Run this machine's worker as a part of its node.
 
 If the worker is asked to restart, it searches for programs again and restarts in the same process.
-Only with the setting `restart_exit_code` the whole node ends, and its supervisor starts it again.
+Only with the setting `restart_exit_code` does the whole node end, for its supervisor to restart it.
 """
 
 from __future__ import annotations
@@ -43,19 +43,20 @@ from flamenco_p2p.worker.state_machine import State
 
 log = logging.getLogger(__name__)
 
-BLENDER_COMMAND: Final = {"exe": "{blender}", "exeArgs": "{blenderArgs}"}  # as job types write it
-PREFERENCES_EVERY_S: Final = 15  # somebody may choose another back end in Blender
+# The shipped job types call Blender with these parameters.
+BLENDER_COMMAND: Final = {"exe": "{blender}", "exeArgs": "{blenderArgs}"}
+PREFERENCES_EVERY_S: Final = 15  # Somebody may choose another back end in Blender's preferences.
 
 INTERNAL_ERROR_STATUS: Final = 70
-"""Exit status of a node with `once` whose task failed by an internal error (`EX_SOFTWARE`)."""
+"""The exit status (`EX_SOFTWARE`) of a node that ends after an internal error in its worker."""
 
 
 @dataclass(eq=False)
 class WorkerService:
     """Runs the worker until it leaves. An error here ends the worker, not the node.
 
-    `programs`: the programs found at the worker's last start. `node_exit_status`: the status with
-    which the node should end; it is only set if the worker's end ends the node.
+    `programs` yields the programs found at the worker's last start. `node_exit_status` yields the
+    status with which the node should end; it is only set if the worker's end ends the node.
     """
 
     config: Config
@@ -100,7 +101,7 @@ class WorkerService:
             self._ended.set()
 
     def unreported_since_s(self) -> float:
-        """Return since when the farm lacks reports of tasks; 0 as long as this is unknown."""
+        """Return since when task reports wait for delivery, in Unix time; 0 if that is unknown."""
         return 0.0 if self._worker is None else self._worker.outbox.waiting_since_s
 
     async def start_blender_early(
@@ -108,8 +109,8 @@ class WorkerService:
     ) -> None:
         """Start Blender for a job that is still being submitted, unless the worker is busy.
 
-        `version`: of the Blender that saved the scene. `need`: of the scene, as far as it is known.
-        `variables`: the farm's. `is_own`: it is submitted on this machine.
+        `version` is that of the Blender that saved the scene, and `need` the scene's devices as far
+        as they are known. `is_own` says that the job is being submitted on this machine.
         """
         if self._worker is None or self._stopping:
             return
@@ -119,18 +120,18 @@ class WorkerService:
             argv = early_command_line(command, self._worker.programs, version, need)
             begin = () if provider is None else await provider.programs_begin()
             argv = await with_task_rights(argv, begin, None if score < 0 else score)
-        except (CommandFailed, FarmError, OSError) as error:  # the job's tasks report this, too
+        except (CommandFailed, FarmError, OSError) as error:  # The job's tasks will report this.
             log.info("Blender is not started early: %s", error)
         else:
             await self._worker.start_blender_early(argv, is_own=is_own)
 
     def runs_scripts(self, variables: VariableTable) -> bool:
-        """Return whether its Blenders run the scripts of .blend files. `variables`: the farm's."""
+        """Return whether the farm's `variables` let Blender run the scripts in .blend files."""
         command = variables.expand_parameters(BLENDER_COMMAND, platform=os_name())
         return not {"-y", "--enable-autoexec"}.isdisjoint(str(command["exeArgs"]).split())
 
     def waiting_blender(self, program: Sequence[str]) -> AskBlender | None:
-        """Return `OpenBlender.ask` of that Blender, if it is this program."""
+        """Return a function to question the early Blender, if it is idle and is this program."""
         blender = None if self._worker is None else self._worker.early_blender.waiting(program)
         return None if blender is None else blender.ask
 
@@ -161,13 +162,13 @@ class WorkerService:
         return self._worker is not None and self._worker.requests.has_signed_on
 
     async def use_programs(self, more: MorePrograms) -> None:
-        """Search for programs again, with these as well, and use them from the next task on."""
+        """Search for programs again, adding those in `more`, and use them from the next task on."""
         if more == self.more_programs:
             return
         self.more_programs = more
-        if self._worker is None:  # it is starting
+        if self._worker is None:  # The worker is starting, and will pick up the new programs.
             return
-        if more.awaits_blender:  # at once, as frames fail meanwhile
+        if more.awaits_blender:  # Skip the slow search, as frames would fail meanwhile.
             programs = replace(self._worker.programs, more=more)
         else:
             programs = await find_programs(self.config.blenders, more)
@@ -191,7 +192,7 @@ class WorkerService:
     async def stop(self) -> None:
         """Stop the worker and wait until it has signed off."""
         self._stopping = True
-        if self._search is not None:  # after an update, Blenders take long to answer
+        if self._search is not None:  # The search can be slow, as after an update of Blender.
             self._search.cancel()
         if self._worker is not None:
             await self._worker.stop()
@@ -201,17 +202,17 @@ class WorkerService:
         more = self.more_programs
         async with asyncio.TaskGroup() as searching:
             self._search = search = searching.create_task(find_programs(self.config.blenders, more))
-            if self._stopping:  # `stop` came too early to cancel it
+            if self._stopping:  # `stop` was called before there was a search to cancel.
                 search.cancel()
         if search.cancelled():
             return State.OFFLINE
         programs = search.result()
-        if self.programs.done():  # from before a restart
+        if self.programs.done():  # The future still has the result from before a restart.
             self.programs = asyncio.get_running_loop().create_future()
         self.programs.set_result(programs)
         programs = await devices.with_known_devices(programs)
         person = await asyncio.to_thread(user_and_host)
-        if self._stopping:  # from here on, `stop` reaches the new worker
+        if self._stopping:  # No await follows until the worker exists, so no `stop` is missed.
             return State.OFFLINE
         if more != self.more_programs:
             return await self._run_worker()
@@ -255,7 +256,8 @@ async def _ask_for_devices(programs: Programs, worker: WorkerLoop) -> None:
     """Ask the Blenders what they can render with, and follow their preferences from then on."""
 
     def tell_worker(asked: Programs, answered: Programs) -> None:
-        if answered != asked and worker.programs is asked:  # else more have arrived meanwhile
+        # If the worker's programs were replaced meanwhile, this answer is outdated.
+        if answered != asked and worker.programs is asked:
             worker.update_programs(answered)
 
     if not all(one.devices is not None and one.devices.eevee for one in programs.blenders):

@@ -14,12 +14,14 @@ from msgspec import Struct
 
 from flamenco_p2p.client.answers import AssignedTask, NothingToDo, StateWanted
 
-FIRST_MAY_RUN_AFTER_S: Final = 0.25  # many tasks have ended by then and never ask
+FIRST_MAY_RUN_AFTER_S: Final = 0.25  # Many tasks have ended by then, and never need to ask.
 SHORT_TASK_S: Final = 3.0
-"""After such a task, the worker reserves the next one early. Otherwise it would keep the task from
-other workers for too long."""
+"""After a task shorter than this, the worker reserves its next task early.
 
-MAY_RUN_INTERVAL_S: Final = 3.0  # if the farm does not delay its answers
+With longer tasks, an early reservation would keep that task from other workers for too long.
+"""
+
+MAY_RUN_INTERVAL_S: Final = 3.0  # This only applies if the farm does not answer by long polling.
 TASK_POLL_INTERVAL_S: Final = 5.0
 STATE_POLL_INTERVAL_S: Final = 3.0
 FLUSH_AT_START_S: Final = 10.0
@@ -29,22 +31,23 @@ SIGN_OFF_LIMIT_S: Final = 3.0
 
 class WorkerStateMachine:
     def __init__(self, *, once: bool = False) -> None:
-        """`once`: leave after one task, if there is no task, or instead of sleeping."""
+        """With `once`, the worker leaves after one task, without one, or instead of sleeping."""
         self._once = once
         self._state = State.STARTING
         self._is_registered = True
-        self._wanted = ""  # the status that the farm wanted at sign-on
+        self._wanted = ""  # This is the status that the farm wanted at sign-on.
         self._running: AssignedTask | None = None
         self._reporting = False
         self._tasks_are_short = False
-        self._next_task_requested = False  # or reserved
-        self._next_task_is_due = False  # the programs have ended, and it was not requested since
-        self._leaving: State | None = None  # after the present task, if there is one
-        self._state_reported = False  # the farm knows the present state
-        self._programs_changed = False  # since the last sign-on
-        self._request_failures = 0  # since the last successful request
+        self._next_task_requested = False  # This stays True once the next task is reserved.
+        # True from the programs' end until the next task is requested.
+        self._next_task_is_due = False
+        self._leaving: State | None = None  # If set, the worker leaves after its present task.
+        self._state_reported = False  # True once the farm knows the present state.
+        self._programs_changed = False  # True if the programs have changed since the last sign-on.
+        self._request_failures = 0  # This counts the failures since the last successful request.
         self._watch_failures = 0
-        self._refusals = 0  # how often in a row the farm refused the credentials
+        self._refusals = 0  # This counts how often in a row the farm has refused the credentials.
 
     @property
     def waits_for_task(self) -> bool:
@@ -55,8 +58,8 @@ class WorkerStateMachine:
     def handle(self, event: Event) -> list[Instruction]:
         match event:
             case CommandsEnded():
-                # The report of its end makes the farm answer that the task may not continue.
-                # That is no order to cancel it.
+                # Once the task's end is reported, the farm answers that it may not continue. That
+                # answer must not cancel the task, so stop asking.
                 self._reporting = True
                 return [StopMayRunPolling()]
             case ProgramsEnded() | NextTaskReserved() | NothingReserved():
@@ -70,7 +73,8 @@ class WorkerStateMachine:
             case StopRequested() | FinishRequested():
                 return self._stop(at_once=isinstance(event, StopRequested))
             case ProgramsChanged():
-                self._programs_changed = True  # said at the next sign-on, between two tasks
+                # The next sign-on, between two tasks, tells the farm.
+                self._programs_changed = True
                 return []
             case MayRun() | Failed(question=AskMayRun()):
                 return self._handle_may_run(event)
@@ -179,7 +183,10 @@ class WorkerStateMachine:
                 return []
 
     def _ask_for_due_task(self, after: str) -> list[Instruction]:
-        """Ask once after the programs, also if an early request comes to nothing only then."""
+        """Ask for the next task once the programs have ended and no such request is open.
+
+        An early request may only turn out fruitless after their end; it is then repeated once.
+        """
         if self._next_task_requested or not self._next_task_is_due:
             return []
         self._next_task_requested, self._next_task_is_due = True, False
@@ -208,7 +215,7 @@ class WorkerStateMachine:
                 self._watch_failures += 1
                 return [Wait(_backoff(self._watch_failures, 0.5, 10.0), ask)]
             case _:
-                return []  # about an earlier task
+                return []  # The answer is about an earlier task.
 
     def _after_task(self, *, reported: bool) -> list[Instruction]:
         self._running, self._reporting = None, False
@@ -219,7 +226,7 @@ class WorkerStateMachine:
         if reported:
             self._request_failures = 0
             return [StopMayRunPolling(), self._next_poll()]
-        # The farm may assign the same task again, with the same result.
+        # Pause first: the farm may assign the same task again, which would end in the same way.
         ask = SignOn() if self._programs_changed else AskForTask()
         return [StopMayRunPolling(), self._retry(ask)]
 
@@ -239,7 +246,7 @@ class WorkerStateMachine:
             case Started() | Registered():
                 self._is_registered = event != Started(known=False)
                 return []
-            case OutboxFlushed():  # the farm would refuse the sign-off of an unknown worker
+            case OutboxFlushed():  # The farm would refuse the sign-off of an unregistered worker.
                 return [SignOff(SIGN_OFF_LIMIT_S) if self._is_registered else Leave(why)]
             case SignedOff() | Failed(question=SignOff()):
                 return [Leave(why)]
@@ -252,7 +259,7 @@ def _backoff(failures: int, first_s: float, longest_s: float) -> float:
 
 
 class State(StrEnum):
-    """The status of a worker. The last two are also reasons to leave."""
+    """The status of a worker. `OFFLINE` and `RESTART` are also its reasons to leave."""
 
     STARTING = "starting"
     AWAKE = "awake"
@@ -261,51 +268,51 @@ class State(StrEnum):
     RESTART = "restart"
 
 
-# Instructions. A request's docstring names the event that answers it, unless `Failed` does.
+# The instructions follow. Any request may also be answered by the event `Failed`.
 
 
 class Register(Struct, frozen=True):
-    """Register at the farm -> `Registered`."""
+    """Register at the farm. The answer is `Registered`."""
 
 
 class SignOn(Struct, frozen=True):
-    """Sign on -> `SignedOn`."""
+    """Sign on at the farm. The answer is `SignedOn`."""
 
 
 class FlushOutbox(Struct, frozen=True):
-    """Deliver the reports that are still on disk, within this time -> `OutboxFlushed`."""
+    """Deliver the reports that are still on disk, within a time. The answer is `OutboxFlushed`."""
 
     limit_s: float
 
 
 class ReportState(Struct, frozen=True):
-    """Report this worker's status -> `StateReported`."""
+    """Report this worker's status. The answer is `StateReported`."""
 
     state: State
 
 
 class AskForTask(Struct, frozen=True):
-    """Ask for a task -> `AssignedTask`, `NothingToDo` or `StateWanted`."""
+    """Ask for a task. The answer is `AssignedTask`, `NothingToDo` or `StateWanted`."""
 
 
 class AskForState(Struct, frozen=True):
-    """Ask for a new status -> `StateWanted` or `NothingToDo`."""
+    """Ask whether the farm wants a new status. The answer is `StateWanted` or `NothingToDo`."""
 
 
 class SignOff(Struct, frozen=True):
-    """Sign off -> `SignedOff`."""
+    """Sign off from the farm. The answer is `SignedOff`."""
 
     limit_s: float
 
 
 class AskMayRun(Struct, frozen=True):
-    """Ask whether the task may continue -> `MayRun`."""
+    """Ask whether the task may continue. The answer is `MayRun`."""
 
     task: str
 
 
 class AskForNextTask(Struct, frozen=True):
-    """Ask which task will follow this one -> `NextTaskReserved` or `NothingReserved`."""
+    """Ask which task will follow `task`. The answer is `NextTaskReserved` or `NothingReserved`."""
 
     task: str
 
@@ -331,7 +338,7 @@ class Wait(Struct, frozen=True):
 
 
 class RunTask(Struct, frozen=True):
-    """Run a task -> `CommandsEnded` and `TaskEnded`; only the latter if it is cancelled."""
+    """Run a task. `CommandsEnded` and `TaskEnded` follow; only the latter if it is cancelled."""
 
     task: AssignedTask
 
@@ -351,7 +358,7 @@ class StopMayRunPolling(Struct, frozen=True):
 
 
 class Leave(Struct, frozen=True):
-    """The worker has left. `why`: `OFFLINE` or `RESTART`."""
+    """End the worker's loop. `why` is `OFFLINE` or `RESTART`."""
 
     why: State
 
@@ -360,11 +367,11 @@ Action = Request | Wait | RunTask | PrepareTask | CancelTask | StopMayRunPolling
 Instruction = Action | Leave
 
 
-# Events. Some answers of the farm are events as they come.
+# The events follow. Some answers of the farm, such as `AssignedTask`, serve as events unchanged.
 
 
 class Started(Struct, frozen=True):
-    """The worker has started. `known`: it has saved credentials."""
+    """The worker has started. `known` says that it has saved credentials."""
 
     known: bool
 
@@ -377,11 +384,11 @@ class SignedOn(Struct, frozen=True):
     """The worker has signed on, and the farm wants it to take the status `wanted`."""
 
     wanted: str
-    is_outdated: bool = False  # its programs have changed while the request was on its way
+    is_outdated: bool = False  # True if the programs changed while the request was on its way.
 
 
 class OutboxFlushed(Struct, frozen=True):
-    """All reports are delivered, or the time for it is over."""
+    """All reports are delivered, or the time for their delivery is over."""
 
 
 class StateReported(Struct, frozen=True):
@@ -389,7 +396,7 @@ class StateReported(Struct, frozen=True):
 
 
 class MayRun(Struct, frozen=True):
-    """The answer whether a task may continue. `held`: the farm delayed it."""
+    """The farm's answer whether a task may continue. `held` says that it came by long polling."""
 
     task: str
     keep: bool
@@ -420,7 +427,7 @@ class CommandsEnded(Struct, frozen=True):
 
 
 class TaskEnded(Struct, frozen=True):
-    """The task has ended. `reported`: the farm knows its result, or will."""
+    """The task has ended. `reported` says that the farm knows its result, or will."""
 
     reported: bool
     duration_s: float = math.inf
@@ -431,7 +438,7 @@ class SignedOff(Struct, frozen=True):
 
 
 class Failed(Struct, frozen=True):
-    """A request has failed. `status`: of HTTP; None if there was no answer."""
+    """A request has failed. `status` is the HTTP status, or None if there was no answer."""
 
     question: Request
     status: int | None

@@ -1,1 +1,1 @@
-"""Frame ranges, and the file names of frames."""
+"""Rules about frames: their ranges, file names and overrides, and how they are reused or judged."""

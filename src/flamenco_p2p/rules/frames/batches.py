@@ -1,7 +1,7 @@
 """Decide which short frames a worker renders in one go, as a batch.
 
-A task costs more than a frame of some milliseconds, and so does each call to Blender. The frames of
-a batch stay tasks of their own, so job types and people notice nothing but the speed.
+The overhead of a task, and of each call to Blender, is greater than a frame of some milliseconds.
+The frames of a batch stay tasks of their own, so job types and people notice nothing but the speed.
 """
 
 from __future__ import annotations
@@ -12,13 +12,13 @@ from typing import Any, Final
 import msgspec
 
 BATCH_S: Final = 4.0
-"""How long a batch should take: its frames appear together, and a crash loses them."""
+"""How long a batch should take. It is short, as its frames appear late and a crash loses them."""
 
 BATCH_LIMIT_S: Final = 6.0
-"""A batch begins no frame that would probably end later: frames have become slower."""
+"""If frames have become slower, a batch begins no frame that would probably end after this time."""
 
 LONG_FRAME_S: Final = 10.0
-"""A frame that takes longer is broken off: it would keep the rest of its batch from others."""
+"""A batch aborts a frame that takes longer, so that other workers can take its remaining frames."""
 
 LONGEST_BATCH_S: Final = BATCH_LIMIT_S + LONG_FRAME_S
 MOST_FRAMES: Final = 100
@@ -28,12 +28,14 @@ _SMALLEST_SHARE: Final = 10
 
 
 def wanted_size(frame_s: float) -> int:
-    """Return how many frames of this length a batch should have; 1: none."""
+    """Return how many frames of this duration a batch should have; 1 means no batch."""
     return max(1, min(MOST_FRAMES, round(BATCH_S / max(frame_s, 0.001))))
 
 
 def granted_size(wanted: int, *, waiting: int, others: int) -> int:
-    """Return how many of the waiting frames a worker gets. `others`: what the other ones want.
+    """Return how many of the waiting frames a worker gets in its batch.
+
+    `others` is the sum of the batch sizes that the other workers want.
 
     Batches shrink towards the end of a job, a slow machine's first, so that all finish together.
     """
@@ -43,9 +45,9 @@ def granted_size(wanted: int, *, waiting: int, others: int) -> int:
 
 
 def following_frames(first: bytes, others: Iterable[bytes]) -> list[int]:
-    """Return the frames of the tasks that can join a task, up to the first one that cannot.
+    """Return the frames of the leading tasks in `others` that can form a batch with `first`.
 
-    Each task is given by its commands. They must differ only in one frame each, which increases.
+    Each task is given by its commands. These must differ only in their one frame, which increases.
     """
     if (last := _split(first)) is None:
         return []
@@ -68,7 +70,7 @@ def with_frames(args: Sequence[str], frames: Iterable[int]) -> list[str]:
 
 
 def _split(commands: bytes) -> tuple[Any, int] | None:
-    """Return a task's command without its frame, and the frame; None if it does anything else."""
+    """Split a task into its render command and its one frame; None for any other kind of task."""
     match msgspec.json.decode(commands):
         case [{"name": "blender-render", "parameters": {"args": list(args)}} as command]:
             at = _frame_position(args)

@@ -19,7 +19,7 @@ from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
 from flamenco_p2p.rules.frames.frame_ranges import InvalidFrames, format_frames, parse_frames
 from flamenco_p2p.rules.frames.output_files import DEFAULT_FRAME_DIGITS, frame_path
 
-_MAX_PLAIN_DIGITS: Final = 10  # numbers with fewer digits need no further check
+_MAX_PLAIN_DIGITS: Final = 10  # Shorter frame numbers are always valid, and need no parser.
 _OPTIONS: Final = {
     flag: name
     for name, *flags in (
@@ -37,15 +37,16 @@ _OPTIONS: Final = {
 }
 
 VIDEO_FRAMES: Final = " (farm frames)"
-"""Ends the name of the folder in which the frames of a scene's own video wait for it."""
+"""The suffix of the folder that holds a video's frames until the video has been made."""
 _DIGITS: Final = re.compile("[0-9]{1,18}")
 _EXTENSION: Final = re.compile(r"\.[A-Za-z]\w{0,3}$")
-_VIEW_SUFFIX: Final = re.compile("(?![0-9]|.*[0-9]{4}).*")  # with a longer number, it is a pass
+# After a frame's name, further digits or a long number mean a pass, not a stereo view.
+_VIEW_SUFFIX: Final = re.compile("(?![0-9]|.*[0-9]{4}).*")
 
 
 class RenderCommand(NamedTuple):
-    options: Mapping[str, str]  # those before it
-    frames: Sequence[int]  # empty if they depend on the scene's own range
+    options: Mapping[str, str]  # These are the options in effect when the command is reached.
+    frames: Sequence[int]  # This is empty if the frames depend on the scene's own range.
 
 
 def render_commands(args: Sequence[str]) -> Iterator[RenderCommand]:
@@ -69,9 +70,9 @@ def split_at_script_arguments(args: Sequence[str]) -> tuple[Sequence[str], Seque
 
 
 def _listed_frames(text: str) -> Sequence[int]:
-    """Return the frames after `-f`; none if they are relative to the scene's start or end."""
+    """Return the frames that follow `-f`; () if they are invalid or relative to the scene."""
     if text.isdecimal() and text.isascii() and len(text) < _MAX_PLAIN_DIGITS:
-        return (int(text),)  # a fast path: a page may request a hundred thousand tasks at once
+        return (int(text),)  # This fast path matters, as a page may request 100,000 tasks at once.
     if "+" in text:
         return ()
     try:
@@ -112,7 +113,7 @@ class FileRenderCommand(NamedTuple):
 
 
 def render_commands_of_task(commands: bytes) -> Iterator[FileRenderCommand]:
-    """Yield a task's render commands. `commands`: JSON text from the job type."""
+    """Yield a task's render commands. `commands` is the JSON text that the job type has made."""
     if b'"blender-render"' not in commands:
         return
     try:
@@ -133,10 +134,13 @@ def frames_of_task(commands: bytes) -> str:
 
 
 class FrameNames(NamedTuple):
-    """Tells which frame a task's file shows. `frames`: as text, "" if unknown."""
+    """Finds out from a file's name which of a task's frames the file shows.
+
+    `frames` are the task's frames as text, or "" if they are unknown.
+    """
 
     frames: str
-    patterns: tuple[str, ...] = ()  # of the frames' own files, without folders
+    patterns: tuple[str, ...] = ()  # These are Blender's output names, such as "shot_####".
 
     @classmethod
     def of_task(cls, commands: bytes) -> FrameNames:
@@ -158,14 +162,14 @@ class FrameNames(NamedTuple):
             for own in (frame_path(pattern, frame) for pattern in self.patterns):
                 if stem.startswith(own) and _VIEW_SUFFIX.fullmatch(stem, len(own)):
                     return frame
-        # A pass, or a frame that a script has named: the last padded number, or else any.
+        # The file is a pass, or a script has named it. Prefer its last padded number.
         numbers = _DIGITS.findall(_EXTENSION.sub("", stem))[::-1]
         likely = sorted(numbers, key=lambda digits: len(digits) < DEFAULT_FRAME_DIGITS)
         found = (frame_in_name(digits, self.frames) for digits in likely)
         return next((frame for frame in found if frame is not None), None)
 
 
-@lru_cache(maxsize=4)  # asked for each file of a long video
+@lru_cache(maxsize=4)  # A long video looks up the same frames for each of its files.
 def _ordered_frames(frames: str) -> KeysView[int]:
     return dict.fromkeys(parse_frames(frames)).keys()
 
@@ -173,8 +177,8 @@ def _ordered_frames(frames: str) -> KeysView[int]:
 def frame_in_name(digits: str, frames: str) -> int | None:
     """Return the frame that a number in a file's name means; None if the task does not render it.
 
-    `frames`: the task's frames; "" if unknown. Blender appends at least four digits to a name,
-    which may end in digits itself.
+    `frames` are the task's frames, or "" if they are unknown. Blender appends at least four digits
+    to a name, which may end in digits itself.
     """
     if not frames or int(digits) in (numbers := _ordered_frames(frames)):
         return int(digits)
@@ -189,5 +193,5 @@ def expected_image_paths(pattern: str, frames: Iterable[int]) -> dict[int, str]:
 
 
 def is_frame_of_video(path: str) -> bool:
-    """Return whether a result, with slashes in its path, is only kept until its video is there."""
+    """Return whether a result is only kept until its video is made. `path` has forward slashes."""
     return path.rpartition("/")[0].endswith(VIDEO_FRAMES)

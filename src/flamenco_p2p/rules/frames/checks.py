@@ -1,6 +1,6 @@
-"""Choose which frames a new version checks of those that it could reuse, and word a failure.
+"""Choose which reusable frames a new version renders anyway as a check, and word a failed check.
 
-`in_blender/check/budget` says how many; holds follow the same rule inside Blender.
+`in_blender/check/budget` limits their number. Holds are checked by the same rule inside Blender.
 """
 
 from __future__ import annotations
@@ -22,16 +22,19 @@ from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.in_blender.check import budget
 from flamenco_p2p.rules.frames.keys import spread_order
 
-LONGEST_MINIATURES_S: Final = 180.0  # the job waits for them; the rest of the share buys frames
+# The job waits for its miniatures, so their time is capped. The remaining budget buys full frames.
+LONGEST_MINIATURES_S: Final = 180.0
 
-_FIRST_SWEEP: Final = 4  # frames
+_FIRST_SWEEP: Final = 4  # The first sweep through a shot has this many frames.
 _SWEEP_GROWTH: Final = 4
 
 
 class Doubts(NamedTuple):
-    """`frames`: only their keys say that they are unchanged; neither files nor miniatures do.
+    """The reasons to doubt the frames that a new version could reuse.
 
-    `spent_share`: of the saved time, for miniatures. `edits`: see `CheckPlan`.
+    For `frames`, only their keys say that they are unchanged; neither files nor miniatures confirm
+    it. `spent_share` is the share of the saved render time that miniatures have used up. `edits`
+    describes what has changed in the files.
     """
 
     frames: Set[int] = frozenset()
@@ -44,7 +47,8 @@ def checked_frames(
 ) -> list[int]:
     """Return the frames to render as a check, the most suspicious ones first.
 
-    `frames`: all of the job, in order. `comparable`: those of the `unchanged` ones that can be.
+    `frames` are all frames of the job, in order. `comparable` are those `unchanged` frames for
+    which an earlier picture can be compared.
     """
     most = min(budget.most_checks(len(comparable), doubts.spent_share), MOST_CHECKED_FRAMES)
     doubted = comparable & doubts.frames
@@ -65,17 +69,18 @@ def checked_frames(
 def check_plan(
     frames: Sequence[int], kept: Sequence[CheckedFrame], finished_again: Set[int], doubts: Doubts
 ) -> CheckPlan:
-    """Return the plan of a job whose `kept` frames for the check are chosen already."""
+    """Return a job's plan of checks. The `kept` frames to check have been chosen already."""
     chosen = checked_frames(frames, finished_again, finished_again, doubts)
     return CheckPlan(
         kept=tuple(kept),
-        finished_again=tuple(chosen[:-1]),  # the manager adds the first frame that is finished
+        # The manager adds one: the first frame that gets passes.
+        finished_again=tuple(chosen[:-1]),
         edits=tuple(one[:LONGEST_EDIT] for one in doubts.edits[:MOST_EDITS]),
     )
 
 
 def _spread(frames: Collection[int], count: int) -> list[int]:
-    """Return at most so many of some frames, at even distances."""
+    """Return up to `count` of the frames, evenly spread over them."""
     ordered, count = sorted(frames), min(count, len(frames))
     return [ordered[(2 * at + 1) * len(ordered) // (2 * count)] for at in range(count)]
 
@@ -90,19 +95,19 @@ def miniature_order(frames: Collection[int]) -> list[int]:
 
 
 def failure_notice(changes: Sequence[str]) -> Notice:
-    """Return the remark of a failed check. `changes`: those that the keys may have missed."""
+    """Return the remark for a failed check. `changes` are edits that the keys may have missed."""
     return Notice(KEPT_DIFFERS, {"overlooked": overlooked(changes)} if changes else {})
 
 
 def with_edits(remark: Notice, plan: CheckPlan | None) -> Notice:
-    """Return a worker's remark; that of a failed check gets the edits, unless it names a change."""
+    """Add the plan's edits to a remark about a failed check, unless the remark names a change."""
     if remark.code != KEPT_DIFFERS or "overlooked" in remark.values or plan is None:
         return remark
     return failure_notice(plan.edits)
 
 
 def overlooked(changes: Sequence[str]) -> str:
-    """Return a sentence that follows another one, with its space; "" without changes."""
+    """Return a sentence about the overlooked changes, with a leading space; "" without changes."""
     if not changes:
         return ""
     return f" The farm has overlooked an effect of this: {join_names(changes, 3)}."

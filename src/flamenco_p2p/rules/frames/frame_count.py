@@ -1,4 +1,4 @@
-"""Decide for how many of a job's frames each of its tasks counts."""
+"""Decide how many frames each task adds to a job's progress."""
 
 from __future__ import annotations
 
@@ -10,14 +10,15 @@ from flamenco_p2p.farm.ids import FIRST_ADDED_TASK
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
 
-_SIDE_TASKS: Final = 4  # such as one that makes a folder
+_SIDE_TASKS: Final = 4  # A job may have this many tasks without frames, such as making a folder.
 _WORK: Final = frozenset((TaskRole.SLICE, TaskRole.TILE, TaskRole.OTHER))
 
 
 class FrameShares(NamedTuple):
-    """A job's `total` of frames, images or items. Each task counts `usual` of them, unless `odd`.
+    """How a job's `total` of frames, images or items is divided among its tasks.
 
-    `approval`: the number of the task that waits for the test frames; 0 if there is none.
+    Each task counts for `usual` of them, unless `odd` has another count for its task number.
+    `approval` is the number of the task that waits for the approval of test frames, or 0.
     """
 
     total: int
@@ -28,17 +29,19 @@ class FrameShares(NamedTuple):
 
 
 def frame_shares(tasks: Iterable[tuple[int, str, str, str]]) -> FrameShares:
-    """`tasks`: number, role, frames and name, with the greatest number first.
+    """Work out how many frames a job has, and how many of them each task counts for.
 
-    A frame of a chunk that is rendered again gets a task of its own, and belongs to that one. A job
-    that does several things with each frame has no total, as it would seem done too early.
+    `tasks` gives each task's number, role, frames and name, with the greatest number first.
+
+    A frame of a chunk that is rendered again gets a task of its own, and counts for that task. A
+    job that does several things with each frame has no total, as it would seem done too early.
     """
     seen: set[Hashable] = set()
     counted: dict[int, int] = {}
     noun, approval, submitted, others = "frame", 0, 0, 0
     for no, role, frames, name in tasks:
         made: Sequence[Hashable] = ()
-        if role == TaskRole.IMAGE:  # each camera has one of the same frame
+        if role == TaskRole.IMAGE:  # Several cameras may each have an image of the same frame.
             made, noun = [(frames, name)], "image"
         elif frames and role in (TaskRole.FRAME, TaskRole.ITEM):
             made = listed_frames(frames)

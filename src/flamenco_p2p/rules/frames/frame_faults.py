@@ -18,11 +18,12 @@ from flamenco_p2p.farm.verdicts import Choice
 
 WIDTH: Final = 16
 HEIGHT: Final = 9
-"""A frame is compared as this grid of mean colours."""
+"""Frames are compared as grids of mean colours, with this many columns and rows."""
 
-_BANDS: Final = 3  # horizontal ones: half a picture may be right
-_MIN_DIFFERENCE: Final = 1.5  # of 255
-_STILLNESS: Final = 0.5  # so that grain in a still picture is no motion
+# Horizontal bands are compared separately, as only a part of a picture may be bad.
+_BANDS: Final = 3
+_MIN_DIFFERENCE: Final = 1.5  # Smaller mean differences, on a scale to 255, are never suspicious.
+_STILLNESS: Final = 0.5  # This is added to the motion, so that grain in a still scene is no fault.
 _TIMES_THE_MOTION: Final = 2.0
 _TIMES_THE_MOTION_IN_A_BAND: Final = 2.5
 _TIMES_A_FADE: Final = 4.0
@@ -32,21 +33,21 @@ _WHITE: Final = 230
 _SAME_SHAPES: Final = 0.6
 _SMOOTH: Final = 0.3
 
-_NOISE: Final = 3.0  # of 255: graphics cards and processors differ by less
-_FEW: Final = 0.0001  # of all pixels: a scene itself may have some that are NaN
+_NOISE: Final = 3.0  # Graphics cards and processors differ by less, on a scale to 255.
+_FEW: Final = 0.0001  # A sound scene may itself have up to this share of NaN pixels.
 
 BAD_FRAMES: Final = 2
 """A worker that has made this many bad frames of a job gets no more of its tasks."""
 FALSE_ALARMS: Final = 4
 """After this many false alarms, a job's doubtful frames wait until a worker is idle."""
 FALSE_ALARMS_WHILE_IDLE: Final = 20
-"""After this many, they are not rendered again: the film is meant to look that way."""
+"""After this many false alarms, no frame is rendered again: the film is meant to look that way."""
 
 
 class FrameLook(NamedTuple):
-    cells: bytes  # the mean colours, row by row, three bytes each
-    size: tuple[int, int] = (0, 0)  # of the frame, in pixels; (0, 0): unknown
-    invalid: float = 0.0  # the share of pixels that are NaN
+    cells: bytes  # These are the mean colours, row by row, with three bytes each.
+    size: tuple[int, int] = (0, 0)  # This is the frame's size in pixels, or (0, 0) if unknown.
+    invalid: float = 0.0  # This is the share of pixels that are NaN.
 
 
 def find_fault(
@@ -57,8 +58,8 @@ def find_fault(
 ) -> str:
     """Return what is wrong with a frame, or "".
 
-    `earlier` and `later`: up to two neighbours on each side, the nearest first. Without neighbours
-    on both sides, nothing is known. `tolerance`: greater for neighbours that are further away.
+    `earlier` and `later` are up to two neighbours on each side, the nearest first. Without
+    neighbours on both sides, no fault is found. Pass a greater `tolerance` for distant neighbours.
     """
     if not earlier or not later:
         return ""
@@ -77,7 +78,10 @@ def find_fault(
 
 
 def is_suddenly_black(look: FrameLook, side: Sequence[FrameLook]) -> bool:
-    """Return whether a frame is black without a fade. `side`: neighbours, the nearest first."""
+    """Return whether a frame is black although its neighbours do not fade to black.
+
+    `side` has the neighbours on one side of the frame, the nearest first.
+    """
     if len(side) < 2 or not is_black(look):
         return False
     step, before = (fmean(band_differences(*pair)) for pair in ((look, side[0]), side))
@@ -91,12 +95,12 @@ def is_black(look: FrameLook) -> bool:
 def _is_unlike(
     look: FrameLook, earlier: Sequence[FrameLook], later: Sequence[FrameLook], tolerance: float
 ) -> bool:
-    """Return whether the frame, or a band of it, differs from both sides."""
+    """Return whether the frame, or a band of it, differs from the neighbours on both sides."""
     by_side = []
     across = band_differences(earlier[0], later[0])
     for nearest, *next_one in (earlier, later):
         motion = across
-        if next_one:  # one of the others may be spoilt, too
+        if next_one:  # Take the smaller motion, since one of the neighbours may be spoilt, too.
             motion = list(map(min, across, band_differences(nearest, next_one[0])))
         by_side.append((band_differences(look, nearest), motion))
     (to_before, motion_before), (to_after, motion_after) = by_side
@@ -117,7 +121,7 @@ def _is_unlike(
 
 
 def _continues(look: FrameLook, side: Sequence[FrameLook]) -> bool:
-    """Return whether the frame goes on as its neighbours change, as in a fade."""
+    """Return whether the frame continues the change between its neighbours, as in a fade."""
     if len(side) < 2:
         return False
     nearest, next_one = side
@@ -129,7 +133,7 @@ def _continues(look: FrameLook, side: Sequence[FrameLook]) -> bool:
     return fmean(band_differences(look, FrameLook(expected))) < step / 2
 
 
-@lru_cache(4096)  # a new frame changes nothing between its neighbours
+@lru_cache(4096)  # Each new frame leads to the same pairs of neighbours being compared again.
 def band_differences(one: FrameLook, other: FrameLook) -> list[float]:
     """Return the mean difference of two pictures in each horizontal band."""
     size = len(one.cells) // _BANDS
@@ -168,13 +172,13 @@ def _correlation(one: Sequence[float], other: Sequence[float]) -> float:
 
 
 class Neighbours(NamedTuple):
-    """Up to two frames before and after, the nearest first."""
+    """Up to two frames before a frame and two after it, the nearest first."""
 
     earlier: Sequence[FrameLook]
     later: Sequence[FrameLook]
 
     def fit(self, look: FrameLook) -> bool | None:
-        """Return whether a picture fits between them; None if they are missing."""
+        """Return whether a picture fits between these frames; None if one side has no frame."""
         if not self.earlier or not self.later:
             return None
         return not find_fault(look, *self)
@@ -183,7 +187,8 @@ class Neighbours(NamedTuple):
 def errors_have_spoilt(with_errors: FrameLook, without: FrameLook) -> bool:
     """Return whether the errors that Blender has reported explain why two pictures differ.
 
-    Neighbours cannot tell that: without its data a scene may stand still, and then fits best.
+    Neighbouring frames cannot decide this: a scene that lacks its data may stand still, and the
+    wrong picture then fits best.
     """
     is_sound = not is_black(without) and without.invalid <= with_errors.invalid + _FEW
     return is_sound and not _are_same(with_errors, without)

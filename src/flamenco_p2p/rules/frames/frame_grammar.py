@@ -17,18 +17,19 @@ from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
 MAX_FRAMES: Final = 1_000_000
-"""More frames are a typing mistake, and would fill the node's memory."""
+"""A range with more frames is a typing mistake, and would fill the node's memory."""
 
 THOUSANDS_SEPARATOR: Final = r"(?:^|[^0-9])[1-9][0-9]?,0[0-9]{2}(?:[^0-9]|$)"
 _PART: Final = (
     r"(?i)\+?([0-9]+)"
     r"(?:\s*(?:-|:|\.{2,}|to)\s*\+?([0-9]+)(?:\s*(?:x|by|step|every)\s*([0-9]+))?)?"
 )
-_CANONICAL: Final = (  # a fast path: a page may request 100,000 tasks at once
+# Ranges in this form take a fast path, because a page may request 100,000 tasks at once.
+_CANONICAL: Final = (
     r"[1-9][0-9]{0,9}(?:(?:-|\.\.)[0-9]{1,10})?(?:,[1-9][0-9]{0,9}(?:(?:-|\.\.)[0-9]{1,10})?)*"
 )
-_LARGEST_NUMBER: Final = 2**53 - 1  # the largest safe integer in JavaScript
-_MAX_DIGITS: Final = 4000  # Python's limit for a number is 4300
+_LARGEST_NUMBER: Final = 2**53 - 1  # This is the largest safe integer in JavaScript.
+_MAX_DIGITS: Final = 4000  # Python refuses to convert numbers of more than 4300 digits.
 _PLAIN_CHARACTERS: Final = (
     ("[\u2010-\u2015\u2043\u2212\u301c\u30fc~]", "-"),
     ("[\u2025\u2026]", ".."),
@@ -59,7 +60,7 @@ class TooManyFrames(ValueError):
 
 class FrameRange(NamedTuple):
     first: int
-    last: int  # included
+    last: int  # The range includes this frame.
 
     @property
     def length(self) -> int:
@@ -67,7 +68,10 @@ class FrameRange(NamedTuple):
 
 
 def read_ranges(text: str) -> list[FrameRange]:
-    """Return the ranges of `text`, sorted and merged. Raises one of the errors above."""
+    """Return the ranges of `text`, sorted and merged.
+
+    Raises `NoFrames`, `InvalidPart` or `TooManyFrames`.
+    """
     if re.fullmatch(_CANONICAL, text):
         ends = [part.partition("-") for part in text.replace("..", "-").split(",")]
         spans = [FrameRange(int(first), int(last or first)) for first, _, last in ends]
@@ -79,7 +83,7 @@ def read_ranges(text: str) -> list[FrameRange]:
 
 
 def merge_ranges(spans: Iterable[FrameRange]) -> list[FrameRange]:
-    """Return sorted ranges that neither overlap nor touch; backwards ones have no frames."""
+    """Return sorted ranges that neither overlap nor touch. Backward ranges are dropped."""
     merged: list[FrameRange] = []
     for span in sorted(span for span in spans if span.first <= span.last):
         if merged and span.first <= merged[-1].last + 1:
@@ -120,7 +124,7 @@ def _normalize_characters(text: str) -> str:
 
 
 def _split_parts(text: str) -> Iterator[str]:
-    """Yield each frame or range; an invalid part unchanged."""
+    """Yield the text of each frame or range. Invalid parts are passed on for the error message."""
     bare = re.sub(r"^[\s,]+|[\s,]+$", "", text)
     if re.search(THOUSANDS_SEPARATOR, bare):
         yield bare
@@ -132,9 +136,10 @@ def _split_parts(text: str) -> Iterator[str]:
 
 
 def _split_at_spaces(part: str) -> list[str]:
-    """Split "1-10 20-30", which can only be two ranges.
+    """Split a text at its spaces if that is unambiguous, as with "1-10 20-30".
 
-    "1 10" may be one range, and "1 100-1 200" has large numbers.
+    "1 10" is not split, as it may mean one range. Neither is "1 100-1 200", whose spaces may
+    separate thousands.
     """
     numbers = re.split(r"(?<=[0-9])\s+(?=\+?[0-9])", part)
     has_range = any(not re.fullmatch(r"\+?[0-9]+", one) for one in numbers)

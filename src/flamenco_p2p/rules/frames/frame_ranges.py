@@ -29,7 +29,7 @@ def parse_frames(text: str) -> list[int]:
 
 
 def listed_frames(text: str) -> list[int]:
-    """Return the `frames` of a task, which may have none."""
+    """Return the frame numbers in a task's field `frames`, which may be empty."""
     return [int(text)] if text.isdecimal() else parse_frames(text) if text else []
 
 

@@ -27,7 +27,7 @@ _MAX_RANGES: Final = 8
 
 
 class FrameState(Struct, frozen=True, gc=False):
-    """The state that the frames of one task share, from its row and its counted attempt."""
+    """The state that all frames of one task share, read from the task and its counted attempt."""
 
     task: int
     role: TaskRole
@@ -36,25 +36,29 @@ class FrameState(Struct, frozen=True, gc=False):
     state: TaskState
     completion: Completion
     epoch: int
-    attempt: AttemptId | None  # None unless a worker has completed the task, or its frame is kept
-    worker: WorkerId | None  # of that attempt, empty if kept; else who has or had the task
+    attempt: AttemptId | None  # None until a worker has completed the task or its frame is kept.
+    # This is the attempt's worker, and empty for a frame kept from an earlier version. Without an
+    # attempt, it is the worker that has or had the task.
+    worker: WorkerId | None
     took_ms: int
     ended_ms: int
-    is_earlier: bool  # than the last change of the job's overrides
+    is_earlier: bool  # The result is older than the last change of the job's overrides.
     is_undelivered: bool
 
     @property
     def order(self) -> tuple[int, int]:
-        """Of two tasks with the same frame or file, the one that is greater in this counts."""
+        """A sort key: if two tasks have made the same frame or file, the greater key wins."""
         return self.ended_ms, self.task
 
     @property
     def seconds(self) -> float:
-        """How long its frames take to render; 0 if none was rendered."""
+        """How long the task's frames take to render; 0 if no frame was rendered."""
         took_s, facts = self.took_ms / 1000, self.completion
         if (times := facts.times) is not None:
             took_s -= times.starting + times.reopening + times.copying
-            if self.role is not TaskRole.SLICE:  # below level 14, a batch shared its time equally
+            # In farms below level 14, the tasks of a batch got equal shares of its time, so
+            # Blender's own figure may be greater.
+            if self.role is not TaskRole.SLICE:
                 took_s = max(took_s, times.rendering)
         if facts.reused >= self.steps > 0:
             return 0.0
@@ -68,13 +72,16 @@ def oldest_first(states: Iterable[FrameState]) -> list[FrameState]:
 
 
 def by_frame(states: Iterable[FrameState]) -> dict[int, FrameState]:
-    """Return the state of each rendered frame. A frame of a chunk may have a second task."""
+    """Return the state of each rendered frame. If two tasks have a frame, the later result wins."""
     done = (one for one in states if one.attempt and one.role is TaskRole.FRAME and one.frames)
     return {frame: one for one in oldest_first(done) for frame in parse_frames(one.frames)}
 
 
 def shared_frames(tasks: Iterable[tuple[int, str]]) -> dict[int, list[int]]:
-    """Return the frames that several tasks render, with those tasks. `tasks`: number and frames."""
+    """Map each frame that several tasks render to the numbers of these tasks.
+
+    `tasks` gives the number and the frames of each task.
+    """
     first: dict[int, int] = {}
     shared: dict[int, list[int]] = {}
     for task, frames in tasks:
@@ -95,7 +102,11 @@ def shown_task(states: Sequence[FrameState]) -> int:
 
 
 def earlier_results(states: Iterable[FrameState], *, names_frames: bool) -> EarlierResults | None:
-    """Return which results lack the job's overrides. `names_frames`: else `states` may be a few."""
+    """Describe the results that were made before the last change of the job's overrides.
+
+    With `names_frames`, `states` must cover the whole job, and the sentence lists the frames.
+    Otherwise a sample of the states is enough. Returns None if no result is that old.
+    """
     some = EarlierResults(sentence=f"Some of its results are {_EARLIER}.")
     results = (one for one in states if one.role not in _NO_RESULTS)
     if not names_frames:
@@ -103,7 +114,8 @@ def earlier_results(states: Iterable[FrameState], *, names_frames: bool) -> Earl
     known = list(results)
     others = {one.role for one in known if one.is_earlier} - {TaskRole.FRAME}
     frames = [frame for frame, one in by_frame(known).items() if one.is_earlier]
-    if not frames or TaskRole.BAKE in others:  # new frames would still come from that bake
+    # If a bake is outdated, listing frames would mislead: new frames would use that bake, too.
+    if not frames or TaskRole.BAKE in others:
         return some if others else None
     text = format_frames(frames)
     ranges = text.split(",")
@@ -113,15 +125,19 @@ def earlier_results(states: Iterable[FrameState], *, names_frames: bool) -> Earl
 
 
 class IfTaken(Enum):
-    """What happens to a result whose name another file has in the output folder."""
+    """What happens to a result if its name is already taken by a file in the output folder."""
 
-    REPLACE = auto()  # a file that the job may replace; else it is renamed
+    REPLACE = auto()  # The result replaces the file if the job may do so, and is renamed otherwise.
     RENAME = auto()
     WITHHOLD = auto()
 
 
 def if_taken(job: Job) -> IfTaken:
-    """A withdrawn job replaces nothing. What is deleted for good could not be fetched later."""
+    """Decide what happens to a job's result if its name is taken in the output folder.
+
+    A cancelled or deleted job replaces nothing, and withholds the result. But the results of a job
+    that is deleted permanently could not be fetched later, so they get another name.
+    """
     if job.delete_requested_ms is not None and job.desired is not DesiredState.CANCELED:
         return IfTaken.RENAME
     return IfTaken.WITHHOLD if job.is_withdrawn else IfTaken.REPLACE
@@ -130,8 +146,10 @@ def if_taken(job: Job) -> IfTaken:
 def name_in_folder(
     delivered: Mapping[str, Set[Blob]], result: Blob, versions: Set[Blob] = frozenset()
 ) -> str:
-    """Return the name that has a result, or else another attempt's version of it, or else its own.
+    """Return the name under which a result was delivered into the output folder.
 
-    `delivered`: what was put at its own name, and then at its other names.
+    `delivered` maps the result's own name, and then its other names, to the blobs that were put
+    there. If the result is not among these, a name with one of its `versions` from other attempts
+    is returned, or else its own name.
     """
     return max(delivered, key=lambda at: (result in delivered[at], bool(versions & delivered[at])))

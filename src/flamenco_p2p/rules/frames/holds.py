@@ -1,7 +1,7 @@
-"""Decide which frames may be copies, which tasks show the same picture, and what people read.
+"""Rules for holds: frames that show the same picture, so that one is rendered and the rest copied.
 
 Only the Blender that has rendered a frame of a hold has its picture, so the other tasks of the hold
-join its run (`rules/plan`). Each Blender finds out for itself what it may copy.
+should go to that Blender (`rules/plan`). Each Blender finds out for itself what it may copy.
 """
 
 from __future__ import annotations
@@ -20,19 +20,24 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.rules.frames.frame_grammar import read_ranges
 from flamenco_p2p.rules.plan.runs import Position
 
-JOB_TYPES: Final = ("simple-blender-render", "bake-then-render")  # they render frames of a scene
+# Only these render a scene's frames.
+JOB_TYPES: Final = ("simple-blender-render", "bake-then-render")
 _MOST_MISSES: Final = 3
 
-_Hold = frozenset[int]  # the pictures of a task, each named by its first frame
+# A hold is identified by the pictures that its tasks show, each named by its first frame.
+_Hold = frozenset[int]
 
 
 def first_epoch(requeued: int, restarted: int) -> int:
-    """Return the epoch of a job's frames, except for those that were requested again."""
+    """Return the epoch (the round) that a job's frames have unless they were re-rendered singly."""
     return max(1, requeued, restarted)
 
 
 def hold_order(job: Job, epochs: Iterable[int], known: int) -> HoldOrder | None:
-    """Return the order for tasks of these epochs; None if they must be rendered."""
+    """Return the permission to copy held frames for tasks of these epochs; None forbids copies.
+
+    `known` is the number of held frames that the manager knows of.
+    """
     if not job.spec.holds or job.hold_finding is HoldFinding.DIFFERS:
         return None
     first = first_epoch(job.requeued, job.restarted)
@@ -44,7 +49,7 @@ def hold_order(job: Job, epochs: Iterable[int], known: int) -> HoldOrder | None:
 
 @lru_cache(64)
 def _frames(settings: bytes) -> Spans:
-    """Return a job's frames, if it has several."""
+    """Return the frame ranges in a job's settings; () unless there are at least two frames."""
     try:
         spans = read_ranges(str(msgspec.json.decode(settings).get("frames")))
     except ValueError:
@@ -58,7 +63,7 @@ def has_same_holds(before: Job, job: Job) -> bool:
 
 
 class _Pictures:
-    """The pictures that several frames of a report show."""
+    """Looks up which picture a frame shows, if a report says that other frames show it, too."""
 
     def __init__(self, report: HoldReport) -> None:
         self._spans = sorted(report.spans)
@@ -66,7 +71,7 @@ class _Pictures:
         self._firsts |= {first: first for _, first in report.repeats} | dict(report.repeats)
 
     def of(self, frames: Iterable[int]) -> _Hold:
-        """Return the pictures of frames; none if one of them has a picture of its own."""
+        """Return the pictures that frames show; the empty set if any frame has a unique picture."""
         starts = {*map(self._start_of_span, frames)}
         if not starts <= self._firsts.keys():
             return frozenset()
@@ -78,18 +83,22 @@ class _Pictures:
 
 
 class Holds:
-    """The unfinished tasks in the holds of a job. `known`: its held frames."""
+    """Tracks which unfinished tasks of a job show the same picture, so one worker can copy them.
+
+    `known` is the number of held frames that have been found in the job.
+    """
 
     def __init__(self) -> None:
         self.known = 0
-        self._has_all = False  # held frames, each as a task
-        self._hold_of: dict[int, _Hold] = {}  # by task
-        self._tasks: dict[_Hold, dict[int, Position]] = {}  # in the order of their frames
+        self._has_all = False  # True if every held frame is known and has a task of its own.
+        self._hold_of: dict[int, _Hold] = {}  # The keys are task numbers.
+        # The tasks of a hold are in frame order.
+        self._tasks: dict[_Hold, dict[int, Position]] = {}
         self._rendered: set[tuple[WorkerId, _Hold]] = set()
-        self._misses = Counter[WorkerId]()  # needless renders in a row
+        self._misses = Counter[WorkerId]()  # This counts each worker's needless renders in a row.
 
     def learn(self, report: HoldReport, tasks: Iterable[tuple[Sequence[int], Position]]) -> None:
-        """Sort tasks, given with their frames, into the reported holds."""
+        """Sort tasks into the reported holds. `tasks` gives each task's frames and position."""
         self.known, self._hold_of, self._tasks = report.found, {}, {}
         pictures = _Pictures(report)
         in_spans = sum(last - first for first, last in report.spans)
@@ -113,7 +122,7 @@ class Holds:
         return self.known - left if self._has_all else 0
 
     def copies_for(self, worker: WorkerId, task: int) -> list[Position]:
-        """Return the tasks of a task's hold, unless the worker would render them all."""
+        """Return all tasks in the hold of `task`; [] if the worker keeps failing to copy frames."""
         if task not in self or not self.does_copy(worker):
             return []
         return [*self._tasks[self._hold_of[task]].values()]
@@ -132,7 +141,8 @@ class Holds:
 def rendered_share(job: Job, finished: int) -> float:
     """Return the share of a job's remaining steps that will probably not be copies.
 
-    `finished`: of its held frames; some were rendered all the same, as in both parts of a farm.
+    `finished` is the number of held frames that are done. It also counts those that were rendered
+    instead of copied, as happens in the parts of a split farm.
     """
     left = job.steps_total - job.steps_done
     if job.hold_finding is HoldFinding.DIFFERS or left < 1:
@@ -141,9 +151,12 @@ def rendered_share(job: Job, finished: int) -> float:
 
 
 def hold_summary(job: Job, copied: int, saved_s: float, frames: int) -> HoldSummary | None:
-    """`frames`: how many the job has, with added ones; 0 if that is unknown."""
+    """Tell people what copying held frames has saved in a job, or why nothing is copied.
+
+    `frames` is the job's number of frames, including those added later; 0 if it is unknown.
+    """
     if job.hold_finding is HoldFinding.DIFFERS:
-        if not job.held_frames:  # the check of another kind of frame has failed
+        if not job.held_frames:  # The job has no holds, so another kind of reuse failed the check.
             return None
         sentence = "No frame is copied, as a check has found a difference."
     elif job.hold_finding is HoldFinding.NEEDS_FIXED_SEED:

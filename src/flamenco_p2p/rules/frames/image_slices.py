@@ -1,7 +1,7 @@
 """Decide how machines share an image.
 
-The job type cuts it into *slices*, a task each. A machine renders neighbouring slices in one go, as
-a *range* of samples or rows. Each range costs some time of its own, so they are large while much is
+The job type cuts the image into *slices*, a task each. A machine renders neighbouring slices in one
+go, as a *range* of samples or rows. Each range has an overhead, so ranges are large while much is
 left, and small at the end, when all machines should finish together.
 """
 
@@ -19,24 +19,29 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.tasks import TaskRole
 
 IMAGE_JOB_TYPE: Final = "render-image"
-SLICES: Final = 64  # of an image, as in the job type
+SLICES: Final = 64  # The job type cuts an image into this many slices; both numbers must agree.
 
 SHORTEST_S: Final = 1.0
 LONGEST_S: Final = 30.0
-"""Limits the time between updates of the picture, and the work that a lost machine costs."""
+"""The longest time for a range. It limits the wait for updates and the cost of a lost machine."""
 
-_FEWEST_OF_LONG: Final = 4  # slices; fewer rows would mostly be margin
-_OF_SHARE: Final = 0.55  # the rest makes up for slices that are harder than those so far
-_SMALLEST_PART: Final = 0.5  # of a machine's work so far; less costs more than it balances
-_GROWTH: Final = 16  # one range may have been much easier than the others
+# `LONGEST_S` never cuts a range below this many slices, as fewer rows would be mostly margin.
+_FEWEST_OF_LONG: Final = 4
+# A machine gets only this part of its share at once, as later slices may be harder.
+_OF_SHARE: Final = 0.55
+# A range below this part of a machine's work so far costs more overhead than it balances.
+_SMALLEST_PART: Final = 0.5
+# A range grows by at most this factor, as the last one may have been unusually easy.
+_GROWTH: Final = 16
 _CLEARLY_FASTER: Final = 1.15
 
 
 class ImagePart(msgspec.Struct, frozen=True):
-    """The parameter `image` of `blender-render`.
+    """The part of an image that a task renders: the parameter `image` of `blender-render`.
 
-    `slices`: the first one, the one after the last, and how many there are. Without any, the task
-    makes a sketch. None: it finishes the image. `is_whole`: the image has no slices.
+    `slices` is the first slice, the slice after the last, and the image's number of slices. With an
+    empty range, the task makes a sketch; with None, it finishes the image. `is_whole` says that the
+    image is not divided.
     """
 
     name: str
@@ -47,10 +52,11 @@ class ImagePart(msgspec.Struct, frozen=True):
 
 
 class RangeTimes(NamedTuple):
-    """What a machine has managed of a job.
+    """How fast a machine has rendered its ranges of a job so far.
 
-    `first_s`: its first range, for which it opened the scene. `slices`, `seconds`: the later ones;
-    while there are none, the first one. `last`: the slices of its last range.
+    `first_s` is the time of its first range, which includes opening the scene. `slices` and
+    `seconds` are the totals of the later ranges, or of the first while there is no other. `last` is
+    the number of slices in its latest range.
     """
 
     first_s: float
@@ -82,8 +88,8 @@ def range_size(
 ) -> int:
     """Return how many of the waiting slices a machine gets: about half of its share.
 
-    `others`: the other machines that render the job; None: not known yet. `begun`: the slices that
-    are left of their present ranges.
+    `others` has the times of the other machines that render the job, with None for a machine that
+    has not finished a range. `begun` is the number of slices left of their present ranges.
     """
     if own is None:
         return 1
@@ -95,9 +101,9 @@ def range_size(
 
 
 def patience_s(own: RangeTimes | None, others: Collection[RangeTimes], *, left: int) -> float:
-    """Return how long a machine should leave a job to the others; 0: it would save time.
+    """Return how long a slow machine should leave a job to the others; 0 if its help saves time.
 
-    It does not if they finish all that is `left` before it has rendered one slice. They need
+    Its help is useless if the others finish the `left` slices before it has rendered one. They need
     about as long again for the ranges that they have begun.
     """
     if not others:
@@ -111,12 +117,16 @@ def patience_s(own: RangeTimes | None, others: Collection[RangeTimes], *, left: 
 def count_faster(
     own: WorkerId, others: Iterable[WorkerId], speeds: Mapping[WorkerId, float]
 ) -> int:
-    """Return how many machines are clearly faster than one; those without a speed are average."""
+    """Count the machines that are clearly faster than `own`. Unknown speeds count as average."""
     return sum(speeds.get(one, 1.0) > _CLEARLY_FASTER * speeds.get(own, 1.0) for one in others)
 
 
 def _speeds(range_times: Sequence[RangeTimes]) -> list[float]:
-    """Return the slices per second. A first range is mostly loading, so it is only compared."""
+    """Return each machine's slices per second.
+
+    A first range is mostly loading. So a machine that has no other range gets its speed by
+    comparing that range with the first range of a machine whose speed is known.
+    """
     known = next((one for one in range_times if one.ranges > 1), None)
     return [
         one.slices_per_s
@@ -127,7 +137,7 @@ def _speeds(range_times: Sequence[RangeTimes]) -> list[float]:
 
 
 def image_part(parameters: Mapping[str, Any]) -> ImagePart | None:
-    """Return what a `blender-render` command makes of an image; None if it is an ordinary one."""
+    """Return which part of an image a `blender-render` command makes; None for ordinary frames."""
     try:
         return msgspec.convert(parameters.get("image"), ImagePart)
     except msgspec.ValidationError:
@@ -135,7 +145,7 @@ def image_part(parameters: Mapping[str, Any]) -> ImagePart | None:
 
 
 def following_slices(first: bytes, others: Iterable[bytes]) -> list[int]:
-    """Return the slices of the tasks that can join a task, up to the first one that cannot.
+    """Return the slices of the leading tasks in `others` that can form a range with `first`.
 
     Each task is given by its commands.
     """
@@ -156,7 +166,7 @@ def with_slices(parameters: Mapping[str, Any], more: int) -> dict[str, Any]:
 
 
 def is_range_file(path: str) -> bool:
-    """Return whether a result stays inside the farm: a part of an image, or a probe."""
+    """Return whether a result is never delivered: a part of an image, or a deadline's probe."""
     return path.startswith(f"{RANGES_FOLDER}/")
 
 
@@ -169,5 +179,8 @@ def _slice_of(commands: bytes) -> tuple[str, int] | None:
 
 
 def has_usual_time(job: Job, role: TaskRole) -> bool:
-    """Return whether a task is like the job's others: an image's last one may do all the work."""
+    """Return whether a task should take about as long as the job's other tasks.
+
+    The task that finishes a divided image does not, as it may have to render all of the image.
+    """
     return role is not TaskRole.IMAGE or job.tally.total <= SLICES

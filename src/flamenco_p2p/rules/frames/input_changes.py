@@ -1,4 +1,4 @@
-"""Compare two dumps of a key's inputs, and say what differs in words for artists."""
+"""Tell artists why a frame has changed, by comparing the scene values behind two of its keys."""
 
 from __future__ import annotations
 
@@ -11,10 +11,11 @@ from typing import Final, NamedTuple
 from flamenco_p2p.in_blender.protocol.frame_inputs import ORDER, STEP, InputLine
 
 _Place = tuple[str, ...]
-_Lines = Mapping[tuple[_Place, str], InputLine]  # of one data-block, by place and moment
+# The lines of one data-block, keyed by the place of a property and the moment of its evaluation.
+_Lines = Mapping[tuple[_Place, str], InputLine]
 
 _KINDS: Final = ("Scene", "Object", "Camera", "Light", "World", "Material", "NodeTree", "Image")
-_MOST_CHARACTERS: Final = 60  # of a value
+_MOST_CHARACTERS: Final = 60  # A longer value is not shown to people.
 _UNSAID_STEPS: Final = ("default_value", "vector", "value")
 _UNDERSCORES: Final = re.compile(r'("(?:[^"\\]|\\.)*")|_')
 _ONLY_ORDER: Final = "objects or nodes have another order, or an object has moved very slightly"
@@ -28,17 +29,17 @@ class BlockChanges(NamedTuple):
 
 
 class _Rank(IntEnum):
-    PART = auto()  # it is new or gone
+    PART = auto()  # A whole part, such as a node, is new or gone.
     VALUE = auto()
     DIGEST = auto()
-    SETTING = auto()  # only one version has it, mostly because of another change
+    SETTING = auto()  # Only one version has the setting, mostly because of another change.
     MINOR = auto()
 
 
 def changed_blocks(old: Iterable[InputLine], new: Iterable[InputLine]) -> list[BlockChanges]:
     """Return the data-blocks that differ.
 
-    The kinds take turns, so that a hundred moved objects do not hide one edited material.
+    Kinds of data-blocks alternate, so that a hundred moved objects do not hide one edited material.
     """
     before, after = _by_block(old), _by_block(new)
     is_reordered = before.pop((ORDER, ORDER), None) != after.pop((ORDER, ORDER), None)
@@ -94,7 +95,7 @@ def _own_parts(
 
 
 def _changed_values(old: _Lines, new: _Lines) -> Iterator[tuple[_Rank, str]]:
-    """Name each place once, with the first moment in which it differs."""
+    """Describe each changed property once, with the first moment at which its values differ."""
     named = set()
     for place, when in sorted(old.keys() | new.keys()):
         before, after = (one.get((place, when)) or one.get((place, "")) for one in (old, new))

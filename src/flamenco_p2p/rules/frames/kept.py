@@ -1,4 +1,4 @@
-"""Decide where kept frames go, and what people read about them."""
+"""Rules for kept frames, which a job takes from an earlier version: their paths and the notice."""
 
 from __future__ import annotations
 
@@ -27,25 +27,25 @@ from flamenco_p2p.rules.files.transfer_mode import (
 from flamenco_p2p.rules.frames.output_files import format_of_frames, output_files
 from flamenco_p2p.rules.jobs.blender_needs import version_fits
 
-COMPARED_FOLDER: Final = "kept-frames"  # in the checkout
+COMPARED_FOLDER: Final = "kept-frames"  # This folder lies in the job's checkout.
 _SAME_FILES: Final = ("has_previews", "no_extension")
 
 Settings = Mapping[str, Any]
 
 
 def with_task_for_each_frame(settings: Settings) -> dict[str, Any]:
-    """Return settings without chunks. The farm joins short frames by itself."""
+    """Return settings that give each frame its own task. The farm batches short frames anyway."""
     return {**settings, **({"chunk_size": 1} if "chunk_size" in settings else {})}
 
 
 def place_to_compare(result: str) -> str:
-    """Return where a checkout has the earlier picture of a result, if its frame is checked."""
+    """Return the path in the checkout of the earlier picture with which a result is compared."""
     digest = hashlib.sha256(without_stand_ins(result).encode(errors="replace")).hexdigest()
     return f"{COMPARED_FOLDER}/{digest[:16]}{posixpath.splitext(result)[1]}"
 
 
 def name_to_compare(name: str) -> str:
-    """Return the same for a shared folder, where it is beside the new file."""
+    """Return the name of the earlier picture that lies beside a new file in a shared folder."""
     return f".kept.{name}"
 
 
@@ -61,7 +61,7 @@ def has_same_files(old: Settings, new: Settings) -> bool:
 
 
 def _distinguishing_parts(paths: Sequence[str]) -> list[str]:
-    """Return paths without the start and the end that all share. Only these tell a pass."""
+    """Return paths without their common start and end, which leaves what identifies each pass."""
     start = shared_length(paths)
     backwards = [path[start:][::-1] for path in paths]
     end = shared_length(backwards)
@@ -69,11 +69,11 @@ def _distinguishing_parts(paths: Sequence[str]) -> list[str]:
 
 
 def new_paths(paths: Iterable[str], origin: Origin, old: Settings, new: Settings) -> list[str]:
-    """Return where a job saves the files that an earlier one has saved for a frame.
+    """Translate the paths of an earlier job's files for a frame into the paths of the new job.
 
     All paths are absolute. Passes follow the frames' folder, unless the job names their places.
-    In a shared folder, those outside of it have the same path in every job. Raises `ValueError` if
-    a path is uncertain.
+    Passes that are saved outside that folder have the same path in every job. Raises `ValueError`
+    if a path is uncertain.
     """
     stems = dict(zip(_stems(old, origin.earlier_frame), _stems(new, origin.frame), strict=True))
     has_places = old.get("node_folders") and old["node_folders"] == new.get("node_folders")
@@ -89,7 +89,7 @@ def new_paths(paths: Iterable[str], origin: Origin, old: Settings, new: Settings
 
 
 def is_picture_of(path: str, frame: int, settings: Settings) -> bool:
-    """Return whether a path is that of a frame itself, or of a view of it, and not of a pass."""
+    """Return whether a path is a frame's own picture or one of its stereo views, not a pass."""
     views, _ = _expected(settings, frame)
     return with_forward_slashes(path).startswith(tuple(map(_stem, views)))
 
@@ -124,12 +124,12 @@ def _folder(settings: Settings, *, is_root: bool) -> str:
 
 
 def _stem(path: str) -> str:
-    """Views add to this, and previews have another extension."""
+    """Return a path without its image extension: the start that views and previews share."""
     return with_forward_slashes(path.rpartition(".")[0] if is_image(path) else path)
 
 
 def same_blender(earlier: Job, workers: Collection[Worker]) -> ChosenBlender | None:
-    """Return the series that has rendered a job, if a machine still has it."""
+    """Return the Blender version that has rendered a job, if some machine still has it."""
     need, blenders = earlier.spec.blender, (one for worker in workers for one in worker.blenders)
     is_there = any(version_fits(earlier.spec.blender_of_frames, one) for one in blenders)
     return need.chosen if need and is_there else None
@@ -138,7 +138,10 @@ def same_blender(earlier: Job, workers: Collection[Worker]) -> ChosenBlender | N
 def like_earlier(
     need: BlenderNeed | None, earlier: Job, workers: Collection[Worker]
 ) -> BlenderNeed | None:
-    """Return a job's need with the series that has rendered its kept frames, if that fits it."""
+    """Pin a new job's `need` to the Blender version that has rendered its kept frames.
+
+    The need stays unchanged if that version does not suit the job, or no machine has it.
+    """
     if need is None or (chosen := same_blender(earlier, workers)) is None:
         return need
     is_own_series = (chosen.major, chosen.minor) == (need.major, need.minor)

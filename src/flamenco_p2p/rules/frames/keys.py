@@ -1,4 +1,7 @@
-"""Decide which earlier pictures a new version takes by their keys, and what keys may cost."""
+"""Decide which earlier pictures a new version reuses, and how long making its keys may take.
+
+A frame's key is a digest of everything that makes its picture, so equal keys mean equal pictures.
+"""
 
 from __future__ import annotations
 
@@ -8,12 +11,12 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p.in_blender.protocol.keys import KeySet
 
-KEYS_SINCE: Final = (4, 5)  # the version of Blender
+KEYS_SINCE: Final = (4, 5)  # Older versions of Blender get no keys.
 
-_SHARE_FOR_NOTHING: Final = 0.03  # of the render time
+_SHARE_FOR_NOTHING: Final = 0.03  # Keys may take this share of the render time without any gain.
 _SHARE_OF_SAVINGS: Final = 0.5
-_SHARE_OF_MEMORY: Final = 0.5  # the artist goes on working, and the scene may have grown
-_LEAST_S: Final = 20.0  # Blender must open two files, however short their frames are
+_SHARE_OF_MEMORY: Final = 0.5  # The artist goes on working, and the scene may have grown.
+_LEAST_S: Final = 20.0  # Blender must open two files, however short their frames are.
 _LEAST_FOR_OLDER_S: Final = 3.0
 
 _VERSION_NUMBER: Final = re.compile(r"(?:[\W_]v)?[\W_]*\d+$")
@@ -50,7 +53,7 @@ def is_later_save(stem: str, earlier: str) -> bool:
 
 
 def spread_order(frames: Iterable[int]) -> list[int]:
-    """Sort frames so that each beginning samples the whole shot, alike in all its versions."""
+    """Sort frames so that any leading part samples the whole shot, the same way in all versions."""
     return sorted(frames, key=lambda frame: f"{frame % 2**21:021b}"[::-1])
 
 
@@ -59,8 +62,8 @@ def known_pictures(
 ) -> dict[int, Picture]:
     """Return a picture for each frame whose key an earlier job has.
 
-    `earlier`: the keys of jobs, the preferred job first. Within a job, the frame with the same
-    number is preferred. Only the frames of `may_move` take a picture that has another number.
+    `earlier` has the keys of each earlier job, the preferred job first. Within a job, the frame
+    with the same number is preferred. Only frames in `may_move` take a picture of another number.
     """
     found: dict[int, Picture] = {}
     for job_id, old_keys in earlier.items():
@@ -78,24 +81,34 @@ def comparable_keys(
 ) -> Mapping[int, KeySet]:
     """Return the keys that workers have recorded, if they evaluate the scene as this machine does.
 
-    Another processor may round differently. Only an equal key shows that it does not.
+    Another processor may round differently. At least one key must equal one of this machine's
+    `keys` to show that it does not.
     """
     own = {one.of_render for one in keys}
     return recorded if any(one.of_render in own for one in recorded.values()) else {}
 
 
 def has_room_for_two(peak_bytes: int, available_bytes: int) -> bool:
-    """Return whether two versions may be open at once. `peak_bytes`: of a render; 0 if unknown."""
+    """Return whether the memory suffices to open two versions of a scene at once.
+
+    `peak_bytes` is the most memory that a render of the scene has used, or 0 if that is unknown.
+    """
     return 0 < 2 * peak_bytes <= _SHARE_OF_MEMORY * available_bytes
 
 
 def time_for_keys_s(frames: int, found: int, frame_s: float) -> float:
-    """Return how long the keys of a new version and its last one may take in all."""
+    """Return the total time allowed for the keys of a new version and of the version before it.
+
+    The time grows with the number of reusable frames that have been `found` so far.
+    """
     for_nothing_s = max(_LEAST_S, _SHARE_FOR_NOTHING * frames * frame_s)
     return for_nothing_s + _SHARE_OF_SAVINGS * found * frame_s
 
 
 def time_for_older_keys_s(due: int, found: int, frame_s: float) -> float:
-    """Return the same for all older versions, which can only save the frames that are still due."""
+    """Return the total time allowed for the keys of all older versions.
+
+    These keys can only save the `due` frames, for which the latest version has no picture.
+    """
     for_nothing_s = max(_LEAST_FOR_OLDER_S, _SHARE_FOR_NOTHING * due * frame_s)
     return for_nothing_s + _SHARE_OF_SAVINGS * found * frame_s

@@ -1,4 +1,4 @@
-"""The files that a job saves where its scene says, as far as their names are known beforehand.
+"""Predict the paths of the files that a job saves, as far as its settings tell them.
 
 The add-on contains a copy of this file, so it uses only the standard library of Python 3.10. Its
 `in_blender/submission/scene_output` writes the settings that are read here.
@@ -10,21 +10,21 @@ import re
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, Final, NamedTuple
 
-DEFAULT_FRAME_DIGITS: Final = 4  # appended by Blender to a name without "#"
-_LAST_HASHES: Final = re.compile(r"(#+)(?=[^#/\\]*$)")  # those in folder names are literal
+DEFAULT_FRAME_DIGITS: Final = 4  # Blender appends this many digits to a name without "#".
+_LAST_HASHES: Final = re.compile(r"(#+)(?=[^#/\\]*$)")  # A "#" in a folder's name is literal.
 
 _VIDEO_FORMATS: Final = ("FFMPEG", "AVI_RAW", "AVI_JPEG")
 _VIDEO: Final = re.compile(r"\.(avi|dv|dvd|flv|mkv|mov|mp4|mpe?g|ogg|ogv|vob|webm)$", re.IGNORECASE)
 
 
 class OutputFiles(NamedTuple):
-    frames: dict[str, int]  # by path; a frame has a file for each view
+    frames: dict[str, int]  # This maps paths to frame numbers. A frame has a file for each view.
     videos: list[str]
-    passes: list[str]  # of File Output nodes
+    passes: list[str]  # File Output nodes save these files.
 
     @property
     def results(self) -> list[str]:
-        """The files that Blender would leave, besides passes: it keeps no frames of a video."""
+        """The files that Blender alone would leave, apart from passes: videos, or else frames."""
         return self.videos or [*self.frames]
 
 
@@ -53,7 +53,7 @@ def overwritten_files(settings: Mapping[str, Any], frames: Collection[int]) -> l
     known = {**settings, "image_file_extension": frame_extension(settings)}
     try:
         files = output_files(known, frames)
-    except ValueError:  # another job type gives these settings another meaning
+    except ValueError:  # Another job type gives these settings another meaning.
         return []
     return [*(files.frames if settings.get("overwrite") else ()), *files.passes, *files.videos]
 
@@ -66,7 +66,7 @@ def frame_extension(settings: Mapping[str, Any]) -> str:
 
 
 def saves_only_passes(output_rules: str) -> bool:
-    """Return whether a job leaves the checkbox of Blender's Output panel off."""
+    """Return whether only File Output nodes save files, as Blender's Output panel is off."""
     return "only_passes=1" in output_rules.split("&")
 
 
@@ -90,13 +90,15 @@ def without_existing(
     existing: Iterable[str],
     as_text: Callable[[Iterable[int]], str],
 ) -> dict[str, Any]:
-    """Return the settings for a scene without *Overwrite*; "frames" is empty if none is left.
+    """Return a job's settings without the frames whose files exist, for *Overwrite* being off.
+
+    The setting "frames" is empty if no frame is left.
 
     As in Blender, one view of a frame is enough to skip it, even if that is an empty placeholder.
     """
     skipped = {files.frames[path] for path in existing}
     changed = dict(settings)
-    if skipped:  # a job that saves only passes has no files of frames
+    if skipped:  # A job that saves only passes has no frame files, so its frames must stay.
         changed["frames"] = as_text({*files.frames.values()} - skipped)
     if "skipped_frames" in settings:
         changed["skipped_frames"] = as_text(skipped)
@@ -107,7 +109,7 @@ def frame_path(pattern: str, frame: int) -> str:
     """Return the path of one frame: `shot_####` becomes `shot_0012`.
 
     The last run of `#` in the file's name is the minimum number of digits; a minus sign counts as
-    one. Without any `#`, four digits are appended.
+    a digit. Without any `#`, four digits are appended.
     """
     hashes = _LAST_HASHES.search(pattern)
     if hashes is None:

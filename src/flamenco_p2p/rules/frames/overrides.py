@@ -3,7 +3,7 @@
 An override has one of the names below, or the path of any property as Blender's “Copy Data Path”
 gives it. Blender sets them with a script between opening the file and the first frame. The script
 consists of assignments only, so it is safe for any path and value, and works in every worker.
-Ours run it through `in_blender/overrides`, which makes the values hold.
+This program's workers run it through `in_blender/overrides`, which enforces it in every frame.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from flamenco_p2p.farm.jobs import Overrides, OverrideValue
 
 MAX_OVERRIDES: Final = 100
 MAX_VALUE_CHARS: Final = 1000
-LARGEST_SIZE: Final = 65536  # in pixels, as in Blender
+LARGEST_SIZE: Final = 65536  # This is Blender's limit for width and height, in pixels.
 _ENGINES: Final = {"cycles": "CYCLES", "workbench": "BLENDER_WORKBENCH"}
 _MARK: Final = "# The job's overrides"
 _OUTPUT_PATH: Final = "render.filepath"
 _TEXTS: Final = (".body", ".text", ".stamp_note_text")
-# A job's tasks are made of these settings, which are read from the scene at submission.
+# These properties are read into job settings at submission, and the job's tasks are made from them.
 _SETTINGS: Final = {
     **dict.fromkeys(("frame_start", "frame_end", "frame_step"), "frames"),
     **dict.fromkeys(("render.fps", "render.fps_base"), "fps"),
@@ -35,7 +35,7 @@ _SETTINGS: Final = {
     _OUTPUT_PATH: "render_output_path",
 }
 
-# In bpy.data. Other paths begin at the scene.
+# A path that begins with one of these names is looked up in `bpy.data`, any other in the scene.
 _COLLECTIONS: Final = (
     "actions|armatures|cameras|collections|curves|fonts|grease_pencils|images|lattices|lights|"
     "linestyles|masks|materials|meshes|metaballs|movieclips|node_groups|objects|particles|scenes|"
@@ -43,7 +43,7 @@ _COLLECTIONS: Final = (
     "pointclouds|grease_pencils_v3"
 )
 _TEXT: Final = r"""(?:"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*')"""
-# Of linked data, Blender writes the library behind the name.
+# For linked data, Blender writes the library behind the name, as in `["Cube", "//lib.blend"]`.
 _STEP: Final = rf"\.[A-Za-z]\w*|\[\s*(?:-?\d+|{_TEXT}(?:\s*,\s*(?:{_TEXT}|None))?)\s*\]"
 _PATH: Final = re.compile(rf"[A-Za-z]\w*(?:{_STEP})*", re.ASCII)
 _DATA_BLOCK: Final = re.compile(rf"(?:{_COLLECTIONS})\[.*", re.ASCII | re.DOTALL)
@@ -64,13 +64,14 @@ def parse_overrides(texts: Sequence[str]) -> Overrides:
             raise Refused(
                 f"“{text}” is not an override.", remedy="Write NAME=VALUE, such as samples=64."
             )
-        typed = _typed(value)  # a date such as 12.10 would lose its zero as a number
+        # Text properties stay text: as a number, the date 12.10 would be 12.1.
+        typed = _typed(value)
         overrides[name] = value if name.endswith(_TEXTS) and not isinstance(typed, str) else typed
     return check_overrides(overrides)
 
 
 def split_assignment(text: str) -> tuple[str, str, str]:
-    """Split at the first “=” after the path, which may have one in a name in brackets."""
+    """Split “PATH=VALUE” into path, “=” and value. Quoted names in the path may contain a “=”."""
     path = _PATH.match(text.strip())
     end = path.end() if path else 0
     name, equals, value = text.strip()[end:].partition("=")
@@ -78,7 +79,7 @@ def split_assignment(text: str) -> tuple[str, str, str]:
 
 
 def _typed(text: str) -> OverrideValue:
-    """Return a typed value: number, true, false, list of numbers, or else text."""
+    """Parse a text as a number, a Boolean or a list of numbers; any other text stays a string."""
     try:
         value: OverrideValue = msgspec.json.decode(_VECTOR.sub(r"[\1]", text), type=OverrideValue)
     except msgspec.DecodeError:
@@ -87,7 +88,7 @@ def _typed(text: str) -> OverrideValue:
 
 
 def check_overrides(overrides: Mapping[str, OverrideValue]) -> Overrides:
-    """Return a copy of the overrides. Raises `Refused`, naming the invalid one."""
+    """Validate overrides, and return a copy. Raises `Refused`, naming the invalid override."""
     if len(overrides) > MAX_OVERRIDES:
         raise Refused(
             f"These are {len(overrides)} overrides.", remedy=f"Use at most {MAX_OVERRIDES}."
@@ -97,7 +98,7 @@ def check_overrides(overrides: Mapping[str, OverrideValue]) -> Overrides:
             raise _invalid(name[:50], "a very long text", f"Use at most {MAX_VALUE_CHARS} letters.")
         try:
             ast.parse("\n".join(_statements(name, value)))
-        except SyntaxError:  # a keyword of Python in the path
+        except SyntaxError:  # The path contains a keyword of Python.
             raise _unknown(name) from None
     return dict(overrides)
 
@@ -133,12 +134,15 @@ def check_against_settings(
 
 
 def input_paths(overrides: Mapping[str, object]) -> dict[str, tuple[str, bool]]:
-    """Return the values that may name a file to read, each with whether it surely does."""
+    """Return the overrides whose values may be paths of input files.
+
+    Each name maps to its value and to whether that value is certainly a path.
+    """
     paths = {}
     for name, value in overrides.items():
         path = _in_scene(name)
         if not isinstance(value, str) or value[:1] in ("", "{", "<") or path == _OUTPUT_PATH:
-            continue  # also a variable of the farm, and the font "<builtin>"
+            continue  # "{" begins a variable of the farm, and "<" the font "<builtin>".
         is_of_strip = path.startswith("sequence_editor.") and path.endswith(".directory")
         is_sure = is_of_strip or path.endswith((".filepath", ".filepath_raw"))
         if is_sure or (path.endswith((".default_value", "]")) and {"/", "\\"} & {*value}):
@@ -182,7 +186,7 @@ def override_script(overrides: Mapping[str, OverrideValue]) -> str:
     """Return the script that sets overrides in Blender. It raises an exception if one is wrong."""
     lines = [_MARK, "import bpy", "scene = bpy.context.scene"]
     for name, value in overrides.items():
-        lines += (repr(name), *_statements(name, value))  # the name is for errors
+        lines += (repr(name), *_statements(name, value))  # Error messages quote the bare name.
     return "\n".join(lines)
 
 
@@ -199,7 +203,8 @@ def _statements(name: str, value: OverrideValue) -> Sequence[str]:
     target = _in_blender(path)
     if key := _LAST_KEY.fullmatch(target):
         target = f"{key[1]}[{key[2]}]"
-    # A property must exist. A custom one keeps its type, or Blender ignores it.
+    # Reading the property first fails if it does not exist. A custom property must keep its type,
+    # or Blender ignores the value.
     if not key or type(value) not in (int, float):
         return [f"{target}; {target} = {_expression(value)}"]
     typed = f"type({target})({value!r})"
@@ -214,7 +219,7 @@ def _in_blender(path: str) -> str:
 
 
 def _expression(value: OverrideValue) -> str:
-    """Return a value in Python. A text such as `worlds["Night"]` is that data block."""
+    """Return a value as Python source. A text such as `worlds["Night"]` means that data-block."""
     if isinstance(value, str):
         path = value.removeprefix("bpy.data.")
         if _DATA_BLOCK.fullmatch(path) and _PATH.fullmatch(path):
@@ -223,7 +228,7 @@ def _expression(value: OverrideValue) -> str:
 
 
 def overridden_samples(own: int, overrides: Overrides) -> int:
-    """Return the samples of a scene that has `own` in its file."""
+    """Return the sample count after the overrides, for a scene whose file says `own` samples."""
     samples = own
     for value in (one for name, one in overrides.items() if _SETS_SAMPLES.search(name)):
         if part := _PERCENTAGE.fullmatch(str(value)):
@@ -240,7 +245,7 @@ def with_samples(overrides: Overrides, samples: int) -> Overrides:
 
 def _samples(value: OverrideValue) -> Sequence[str]:
     if (part := _PERCENTAGE.fullmatch(str(value))) and 1 <= int(part[1]) <= 100:
-        # The script may run again in a file that is still open.
+        # The script remembers the original counts, as it may run again in a file that stays open.
         of_layers = (
             "for layer in scene.view_layers: "
             "layer['own samples'] = layer.get('own samples', layer.samples); layer.samples = "
@@ -285,10 +290,10 @@ def _camera(value: OverrideValue) -> Sequence[str]:
     return (
         f"found = [o for o in scene.objects if o.name == {name!r} and o.type == 'CAMERA']",
         _check("found", f"The scene has no camera {name!r}."),
-        # Libraries may have cameras of the same name.
+        # A linked camera may have the same name, so local cameras come first.
         "found = [o for o in found if not o.library] + found",
         "scene.camera = scene.camera if scene.camera in found else found[0]",
-        "for marker in scene.timeline_markers: marker.camera = None",  # they would change it
+        "for marker in scene.timeline_markers: marker.camera = None",  # Markers switch cameras.
     )
 
 

@@ -1,8 +1,9 @@
 """Decide which frames are finished again from raw passes, and which machine gets them.
 
-Only the machine that has rendered a frame has its passes, so it *owns* the frame's task in a later
-version. This only saves time: whichever machine lacks the passes renders the frame. Likewise, a
-machine owns the check of a picture that it has made, as another device would add its own noise.
+Raw passes are an engine's result before compositing. Only the machine that has rendered a frame has
+its passes, so it *owns* the frame's task in a later version of the shot. This only saves time: a
+machine that lacks the passes renders the frame. Likewise, a machine owns the check of a picture
+that it has made, as another device would add its own noise.
 """
 
 from __future__ import annotations
@@ -18,17 +19,22 @@ from flamenco_p2p.farm.raw_passes import MOST_PASS_SOURCES, PassSource
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames
 
-JOB_TYPES: Final = ("simple-blender-render",)  # only their frames have keys in later versions
+# Only these job types get keys for the frames of a later version, and reusing passes needs keys.
+JOB_TYPES: Final = ("simple-blender-render",)
 
 
 class OwnedFrame(NamedTuple):
     worker: WorkerId
     frame: int
-    name: str = ""  # of its passes; "" for the check of a kept frame
+    name: str = ""  # The name of the raw passes. It is empty if the task checks a kept frame.
 
 
 def pass_sources(frames: Mapping[int, tuple[str, FinishedFrame]]) -> list[PassSource]:
-    """Group a new job's frames, each given with an earlier job and the frame there."""
+    """Group the frames of a new job by the earlier job whose raw passes they can use.
+
+    `frames` maps each new frame to the id of an earlier job and the matching frame of that job.
+    Only the largest groups are returned.
+    """
     groups: dict[tuple[str, int], dict[int, int]] = defaultdict(dict)
     for frame, (job_id, earlier) in frames.items():
         groups[job_id, frame - earlier.frame][frame] = earlier.ended_ms
@@ -42,17 +48,20 @@ def pass_sources(frames: Mapping[int, tuple[str, FinishedFrame]]) -> list[PassSo
 
 
 def may_finish_again(job: Job) -> bool:
-    """Return whether a job's passes still count.
+    """Return whether a job may still make frames from raw passes instead of rendering them.
 
-    They were compared for the overrides of its submission. And once frames begin anew, a person or
-    a check has doubted a picture.
+    The passes were only matched for the overrides that the job had at its submission. And if
+    frames were requeued, a person or a check has doubted a picture.
     """
     plan = job.spec.finish_again
     return bool(plan and plan.overrides == job.spec.overrides and job.epoch == FIRST_EPOCH)
 
 
 def count_rendered_instead(job: Job, finished_again: int) -> int:
-    """Return how many frames with raw passes a completed job has rendered, besides its checks."""
+    """Return how many frames a completed job has rendered although raw passes were planned.
+
+    Frames that were rendered as a check do not count.
+    """
     plan, checks = job.spec.finish_again, job.spec.check_plan
     if not (plan and may_finish_again(job) and job.status is JobStatus.COMPLETED):
         return 0
@@ -62,11 +71,14 @@ def count_rendered_instead(job: Job, finished_again: int) -> int:
 
 
 class PassOwners:
-    """The unfinished tasks of a job for which some machine has raw passes, or made a picture."""
+    """Remembers which worker should get which unfinished task of a job.
+
+    That worker has the frame's raw passes, or has made the picture that the task checks.
+    """
 
     def __init__(self, frames: Mapping[int, OwnedFrame] | None = None) -> None:
-        self._frames = dict(frames or {})  # by task
-        self._first_check: int | None = None  # a task
+        self._frames = dict(frames or {})  # The keys are task numbers.
+        self._first_check: int | None = None  # This is a task number.
 
     def __bool__(self) -> bool:
         return bool(self._frames)
@@ -76,13 +88,13 @@ class PassOwners:
         return owned if owned and owned.worker == worker else None
 
     def is_first_check(self, task: int) -> bool:
-        """Return whether a task that gets raw passes is the first one, which is always checked."""
+        """Return whether this is the first task to get raw passes; that task is always checked."""
         if self._first_check is None:
             self._first_check = task
         return task == self._first_check
 
     def note_unfinished(self, task: int) -> None:
-        """Note that an attempt has ended without a result, so that it has checked nothing."""
+        """Note that an attempt has ended without a result, so its check has not happened."""
         if task == self._first_check:
             self._first_check = None
 

@@ -1,6 +1,6 @@
-"""Find the frames that were rendered from other versions of shared files than were submitted.
+"""Find the frames that were rendered after somebody had saved a job's shared files again.
 
-Only the states of files are compared, as the clock of a file server may be off.
+Files are compared with their states at submission, not with a clock: a file server's may be off.
 """
 
 from __future__ import annotations
@@ -14,13 +14,17 @@ from flamenco_p2p.farm.text import join_names, truncate
 from flamenco_p2p.in_blender.protocol.shared_files import was_saved_again
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 
-JOB_TYPES: Final = ("simple-blender-render",)  # their frames come from the submitted file itself
+# Only these job types render their frames from the submitted file itself.
+JOB_TYPES: Final = ("simple-blender-render",)
 
 
 def saved_again_notice(
     submitted: Sequence[OpenedFile], results: Iterable[tuple[Sequence[OpenedFile], Sequence[int]]]
 ) -> Notice | None:
-    """`results`: the files that a Blender had opened, with the frames that were made from them."""
+    """Return a remark that names the frames made from files changed since the submission, or None.
+
+    Each item of `results` has the files that a Blender had opened, and the frames made from them.
+    """
     names: set[str] = set()
     frames: set[int] = set()
     versions = [one.version for one in submitted]

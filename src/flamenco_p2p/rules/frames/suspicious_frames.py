@@ -1,4 +1,4 @@
-"""Which frames of a job are suspicious: from their thumbnails, and the verdicts about these."""
+"""Track which frames of a job look wrong, from their thumbnails and from second renders of them."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from flamenco_p2p.farm.verdicts import Choice, Verdict
 from flamenco_p2p.rules.frames import frame_faults as rules
 from flamenco_p2p.rules.frames.frame_faults import FrameLook
 
-_REACH: Final = 2  # neighbours may be so many steps away
+_REACH: Final = 2  # A frame's neighbours may be this many frame steps away.
 _FAR_REACH: Final = 4
-_LONGEST_END: Final = 300  # frames
-_TOLERANCE: Final = 2.0  # for the farther ones
+_LONGEST_END: Final = 300  # A longer run of black frames at the end of a job is not suspected.
+_TOLERANCE: Final = 2.0  # Distant neighbours may differ this many times as much as near ones.
 _NOBODY: Final = WorkerId(b"")
 
 
@@ -32,19 +32,23 @@ class SeenFrame(Struct, frozen=True):
 
 @dataclass
 class SuspiciousFrames:
-    """`faults`: what looks wrong, by frame. `bad_workers`: all their frames are suspicious."""
+    """Finds the frames of one job that another machine should render again, and judges the results.
 
-    step: int = 0  # the smallest distance of two frames
-    is_film: bool = True  # the pictures of a script need not resemble each other
-    tests: Collection[int] = ()  # tasks of small test frames
+    `faults` maps frame numbers to what looks wrong. All frames of `bad_workers` are suspicious.
+    """
+
+    step: int = 0  # This is the smallest distance between two frame numbers.
+    is_film: bool = True  # False for a script's pictures, which need not resemble each other.
+    tests: Collection[int] = ()  # These tasks render small test frames, which are ignored.
     frames: dict[int, SeenFrame] = field(default_factory=dict)
     faults: dict[int, str] = field(default_factory=dict)
     bad_workers: set[WorkerId] = field(default_factory=set)
-    given_up: set[int] = field(default_factory=set)  # these have got no second picture
+    given_up: set[int] = field(default_factory=set)  # These frames get no further attempt.
     verdicts: set[Verdict] = field(default_factory=set)
     _order: list[int] = field(default_factory=list)
     _sizes: Counter[tuple[int, int]] = field(default_factory=Counter)
-    _settled: dict[tuple[int, int], Verdict] = field(default_factory=dict)  # by frame and picture
+    # The keys are pairs of a frame number and the checksum of its picture.
+    _settled: dict[tuple[int, int], Verdict] = field(default_factory=dict)
 
     def add(self, pictures: Mapping[int, SeenFrame]) -> None:
         for frame, seen in pictures.items():
@@ -75,14 +79,19 @@ class SuspiciousFrames:
         if bad := bad - self.bad_workers - {_NOBODY}:
             self.bad_workers |= bad
             self._check_around(frame for frame, seen in self.frames.items() if seen.worker in bad)
-        self._check_around(one.frame for one in new)  # they may resemble a frame that is right
+        # A verdict can also clear or incriminate the neighbours of its frame.
+        self._check_around(one.frame for one in new)
 
     def verdict(self, frame: int) -> Verdict | None:
         """Return the verdict that has let a frame keep its present picture."""
         return self._settled.get((frame, _checksum(self.frames[frame].look)))
 
     def to_render_again(self, *, is_idle: bool) -> Iterator[tuple[int, SeenFrame]]:
-        """After several false alarms only idle workers get frames, and after many, nobody."""
+        """Yield the suspicious frames that deserve a second attempt.
+
+        After several false alarms, only an idle worker gets them, and after many, no worker does.
+        The frames of a bad worker are always yielded.
+        """
         alarms = sum(one.choice is not Choice.UNKNOWN for one in self._settled.values())
         is_patient = alarms < (rules.FALSE_ALARMS_WHILE_IDLE if is_idle else rules.FALSE_ALARMS)
         for frame in sorted(self.faults.keys() - self.given_up):
@@ -94,10 +103,11 @@ class SuspiciousFrames:
         self, looks: Mapping[int, FrameLook], first: WorkerId, second: WorkerId,
         erring: WorkerId | None, *, is_second_safer: bool,
     ) -> list[Verdict]:  # fmt: skip
-        """Judge frames of `first` by the `looks` that `second` has given them.
+        """Judge the frames of the worker `first` by the `looks` that `second` has rendered again.
 
-        `erring`: the only one of them with errors. `is_second_safer`: only the first one has had
-        errors in the job, which may have changed less than thumbnails show.
+        `erring` is the worker whose Blender has reported errors, if only one of the two has.
+        `is_second_safer` says that only `first` has had errors anywhere in the job; these may have
+        changed less than thumbnails can show.
         """
         pairs = {no: (self.frames[no].look, looks[no]) for no in looks.keys() & self.frames.keys()}
         spoilt = {
@@ -136,7 +146,7 @@ class SuspiciousFrames:
         if verdict := self.verdict(frame):
             return "rendered differently" if verdict.choice is Choice.UNKNOWN else ""
         seen = self.frames[frame]
-        # If most frames have its size, its neighbours may be the odd ones.
+        # If most frames have this frame's size, the neighbours may be wrong, so ignore the size.
         is_usual = 2 * self._sizes[seen.look.size] > len(self.frames)
         look = seen.look._replace(size=(0, 0)) if is_usual else seen.look
         fault = rules.find_fault(look, *self._nearest(frame)) or rules.find_fault(
@@ -174,7 +184,7 @@ class SuspiciousFrames:
         return False
 
     def _sides(self, frame: int) -> tuple[Iterator[int], Iterator[int]]:
-        """Yield the frames before and after one, the nearest first."""
+        """Return iterators over the frames before and after a frame, the nearest first."""
         order = self._order
         at = bisect_left(order, frame)
         after = at + 1 if order[at : at + 1] == [frame] else at
@@ -182,7 +192,7 @@ class SuspiciousFrames:
         return earlier, (order[n] for n in range(after, len(order)))
 
     def _nearest(self, frame: int) -> rules.Neighbours:
-        """Return the neighbours; those of a black frame come before and after all black ones."""
+        """Return a frame's neighbours. For a black frame, other black frames are skipped."""
         is_dark = rules.is_black(self.frames[frame].look)
 
         def neighbours(side: Iterator[int]) -> Sequence[FrameLook]:
@@ -195,7 +205,7 @@ class SuspiciousFrames:
         return rules.Neighbours(*map(neighbours, self._sides(frame)))
 
     def _independent(self, frame: int) -> rules.Neighbours:
-        """Return near neighbours of other tasks and machines: one fault may spoil many frames."""
+        """Return nearby frames of other tasks and machines, as one fault may spoil many frames."""
         seen = self.frames[frame]
 
         def near_ones(side: Iterator[int]) -> Iterator[FrameLook]:
@@ -204,14 +214,14 @@ class SuspiciousFrames:
                 if other.task != seen.task and other.worker != seen.worker:
                     yield other.look
 
-        # The frames of a hold count once; else there would seem to be no motion.
+        # Equal frames in a row count once, or else there would seem to be no motion.
         sides = ([look for look, _ in groupby(near_ones(side))] for side in self._sides(frame))
         return rules.Neighbours(*(looks[:2] for looks in sides))
 
     def _neighbours(
         self, frame: int, by: Collection[WorkerId], *, others: bool = False
     ) -> rules.Neighbours:
-        """Return the neighbours that these workers, or all `others`, have rendered."""
+        """Return a frame's neighbours from the workers `by`; with `others`, from all the rest."""
 
         def neighbours(side: Iterator[int]) -> Sequence[FrameLook]:
             seen = (self.frames[one] for one in side)

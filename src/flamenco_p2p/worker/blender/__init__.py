@@ -1,1 +1,1 @@
-"""Blender for the worker: its output, its frames, and scripts that run inside it."""
+"""The worker's side of Blender: keep it open, probe its devices, and check its output and files."""

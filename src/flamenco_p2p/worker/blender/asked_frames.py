@@ -17,10 +17,10 @@ _DEFAULT_HASHES: Final = "####"
 
 
 class AskedFrames:
-    """Compares Blender's output with a request.
+    """Watches Blender's output for frames that are not in the request.
 
-    The files' names and the count of frames are both needed: scripts may choose other names, and
-    Blender 5 tells of a frame's end only through a handler.
+    Both the files' names and the count of frames are needed: scripts may choose other names, and
+    Blender 5 reports a frame's end only through a handler, which scripts may remove.
     """
 
     def __init__(self, request: RenderRequest) -> None:
@@ -37,7 +37,7 @@ class AskedFrames:
         return is_other or self._ended > len(self._frames)
 
     def _frame_of(self, saved: str) -> int | None:
-        """Return the number of a file that has the request's output path."""
+        """Return the frame number in a saved file's name; None unless it has the requested path."""
         folder, _, name = self._output.replace("\\", "/").rpartition("/")
         parts = _NUMBERED_NAME.fullmatch(name if "#" in name else name + _DEFAULT_HASHES)
         file = PurePath(saved)

@@ -66,11 +66,14 @@ _NO_DISPLAY: Final = re.compile(
 _ONE_CARD: Final = (
     "It uses only one card. To use all, choose Vulkan in Blender's Preferences > System."
 )
-_CLOCK_CHANGES_S: Final = 60.0  # setting the clock shifts the time of the machine's start
+_CLOCK_CHANGES_S: Final = 60.0  # Setting the clock shifts the machine's boot time.
 
 
 class _CachedAnswer(msgspec.Struct, frozen=True):
-    """An answer on disk. `boot_s`: when the machine was started, for an answer with a problem."""
+    """The cached result of a probe for devices.
+
+    If the probe found a problem, `boot_s` is the machine's boot time, so a reboot probes again.
+    """
 
     devices: RenderDevices
     boot_s: float = 0.0
@@ -83,7 +86,7 @@ def known_devices(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDe
         answer = msgspec.json.decode(content, type=_CachedAnswer)
     except (OSError, msgspec.DecodeError):
         return None
-    # A new start of the machine may have repaired a driver.
+    # A cached problem only holds until a reboot, which may have repaired a driver.
     is_valid = not answer.boot_s or abs(answer.boot_s - psutil.boot_time()) < _CLOCK_CHANGES_S
     return answer.devices if is_valid else None
 
@@ -105,13 +108,14 @@ async def ask_for_devices(programs: Programs) -> Programs:
     programs = await with_drawing_setups(programs)
     drivers = await asyncio.to_thread(graphics_drivers)
     answers = []
-    for blender in programs.blenders:  # one after the other: they share the cards
+    for blender in programs.blenders:  # They are probed one at a time, as they share the cards.
         known = await asyncio.to_thread(known_devices, blender, drivers)
         if known is None:
             try:
                 known = await _ask(blender, drivers)
                 await asyncio.to_thread(_cache_answer, blender, drivers, known)
-            except Exception as error:  # the farm must not wait for an answer that never comes
+            except Exception as error:
+                # The farm waits for an answer, so a failure must give one, too.
                 log.exception("asking %s for graphics cards failed", blender.path)
                 known = RenderDevices(problem=f"Looking for graphics cards failed: {error!r}")
         answers.append(known)
@@ -119,7 +123,7 @@ async def ask_for_devices(programs: Programs) -> Programs:
 
 
 async def with_drawing_setups(programs: Programs) -> Programs:
-    """Add how each Blender draws. It is only asked again once its preferences have changed."""
+    """Add each Blender's back end and cards for drawing, asking anew if its preferences changed."""
     blenders = []
     for blender in programs.blenders:
         is_due = blender.may_choose_backend
@@ -143,10 +147,10 @@ def _with_advice(blender: BlenderProgram) -> BlenderProgram:
 def device_choice(
     argv: Sequence[str], programs: Programs, need: DeviceNeed, card: int | None = None
 ) -> tuple[str, ...]:
-    """Return the arguments for `use_best_device` in the script, for the Blender that `argv` starts.
+    """Return the arguments for `calls.use_best_device`, for the Blender that `argv` starts.
 
-    Blender itself looks for cards if it was not asked yet. `card`: the number of the only one to
-    use; None: all.
+    If that Blender was not probed yet, it looks for cards itself. `card` is the index of the only
+    card to use; None means all cards.
     """
     blender = programs.started_by(argv)
     processor_allowed = "yes" if need.cpu_allowed else ""
@@ -161,7 +165,7 @@ def device_choice(
 
 
 def denoising_by_processor(choice: Sequence[str]) -> tuple[str, ...]:
-    """Return a `device_choice` with which the card only renders."""
+    """Change the result of `device_choice` so that the card renders and the processor denoises."""
     return (*(*choice, "")[:4], "yes")
 
 
@@ -184,9 +188,9 @@ def without_optix(programs: Programs) -> Programs:
 def fallback_after_failure(
     why: Sequence[Notice], programs: Programs, need: DeviceNeed
 ) -> DeviceNeed | None:
-    """Return the need with which to try a task again here, with the processor; None: do not.
+    """Return the device need for retrying a failed task on the processor; None for no retry.
 
-    A scene that did not fit into a card is tried by the farm: other machines may have a larger one.
+    A scene that did not fit into the card goes back to the farm, as others may have a larger card.
     """
     missing = missing_device(why, programs, need)
     is_suspect = any(one.code in (errors.CARD_FAILED, errors.USED_CARD) for one in why)
@@ -243,14 +247,14 @@ async def _drawing_setup(blender: BlenderProgram) -> DrawingSetup:
     try:
         drivers = await asyncio.to_thread(graphics_drivers)
         file = (await asyncio.to_thread(_cache_file, blender, drivers)).with_suffix(".drawing")
-    except OSError:  # the Blender is gone
+    except OSError:  # The Blender's file is gone.
         return DrawingSetup()
     known = await asyncio.to_thread(read_json, file, DrawingSetup)
     if known is not None and await asyncio.to_thread(_is_current, known):
         return known
     facts, _, _ = await _run((*blender.argv, "-b", *call_arguments(calls.list_drawing_setup)))
     setup = await asyncio.to_thread(_evaluate_setup, facts)
-    if setup.preferences:  # else the next start of the node asks again
+    if setup.preferences:  # A failed answer is not cached, so the node's next start asks again.
         await asyncio.to_thread(_save_in_cache, file, setup)
     return setup
 
@@ -278,7 +282,10 @@ def _saved_ns(path: str) -> int:
 
 
 async def _run(argv: Sequence[str]) -> tuple[DeviceFacts, list[str], int | None]:
-    """Return a Blender's answers, its other lines, and its status; None if it has not ended."""
+    """Run a probe; return Blender's facts, its other lines, and its exit status.
+
+    The status is None if Blender did not start or did not end in time.
+    """
     lines: list[str] = []
     facts: DeviceFacts = {}
 
@@ -300,7 +307,7 @@ async def _run(argv: Sequence[str]) -> tuple[DeviceFacts, list[str], int | None]
 
 
 def _evaluate(facts: DeviceFacts, lines: Sequence[str], status: int | None) -> RenderDevices:
-    """Return what Blender's output says. `status`: None if it gave no answer in time."""
+    """Turn a probe's output into Blender's devices. `status` is None if it did not end in time."""
     cards = facts.get("cards")
     # A Blender that ended normally without an answer may be able to draw.
     silence = Drawing.IMPOSSIBLE if status != 0 else Drawing.UNKNOWN
@@ -338,7 +345,7 @@ def _with_memory(cards: Sequence[Card]) -> tuple[GraphicsCard, ...]:
 
 def _memory_mib(cards: Sequence[Card | VulkanCard]) -> list[int]:
     """Return the memory of each graphics card; 0 if it is unknown. Blocks."""
-    if psutil.MACOS:  # the card uses the machine's memory
+    if psutil.MACOS:  # On a Mac, the card uses the machine's main memory.
         return [resources.MEMORY_BYTES >> 20] * len(cards)
     known = {card.name: card.memory_bytes for card in hardware.graphics()} if cards else {}
     return [
@@ -363,7 +370,10 @@ def _save_in_cache(file: Path, answer: _CachedAnswer | DrawingSetup) -> None:
 
 
 def _cache_file(blender: BlenderProgram, drivers: GraphicsDrivers) -> Path:
-    """Versions that probe in another way use another file. Raises `OSError` without the Blender."""
+    """Return the file that caches a Blender's devices. Raises `OSError` if the Blender is gone.
+
+    The name changes with the Blender, the drivers and the probe's own code.
+    """
     program = program_identity(blender.argv[0])
     probe = [one.read_bytes() for one in _PROBES], tuple(FEATURES)
     identity = repr((program, blender.version, drivers.identity, probe))

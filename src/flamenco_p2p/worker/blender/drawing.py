@@ -19,15 +19,15 @@ FIRST_WITH_CARD_CHOICE: Final = (5, 2)
 BACKEND_OPTION: Final = "--gpu-backend"
 CARD_OPTION: Final = "--gpu-device"
 
-_LEAST_MEMORY_MIB: Final = 4000  # graphics in a processor tell of less, or of none
+_LEAST_MEMORY_MIB: Final = 4000  # Integrated graphics report less memory than this, or none.
 
 
 class DrawingSetup(Struct, frozen=True, kw_only=True):
     """How a Blender draws by the preferences of its machine.
 
-    `backend`: as on its command line; "": unknown. `cards`: Vulkan's ids of those that the farm
-    uses, the best first; none if there is no choice. `preferences`: their file, which had the time
-    `preferences_ns` then; 0: it did not exist.
+    `backend` is named as on Blender's command line, or "" if unknown. `cards` are the Vulkan ids of
+    the cards that the farm uses, the best first; it is empty if there is no choice. `preferences`
+    is the path of the preferences, and `preferences_ns` their modification time, or 0 if missing.
     """
 
     backend: str = ""
@@ -37,7 +37,10 @@ class DrawingSetup(Struct, frozen=True, kw_only=True):
 
 
 class DrawingCard(NamedTuple):
-    """`memory_mib`: 0 if unknown. `is_preferred`: Blender's preferences name it."""
+    """A graphics card that Vulkan lists.
+
+    `memory_mib` is 0 if unknown. `is_preferred` says that Blender's preferences name the card.
+    """
 
     id: str
     name: str
@@ -47,9 +50,9 @@ class DrawingCard(NamedTuple):
 
 
 def usable_cards(cards: Sequence[DrawingCard]) -> tuple[str, ...]:
-    """Return the ids of the best card, and of those that would not hold a job up beside it.
+    """Return the ids of the best card, and of further cards that are not much weaker.
 
-    Without a choice, or if nothing tells the best one, Blender's own choice stays.
+    With only one card, or if the best card is unknown, () leaves the choice to Blender.
     """
     if len(cards) < 2:
         return ()
@@ -68,7 +71,7 @@ def drawing_arguments(
 ) -> tuple[str, ...]:
     """Return the arguments with which Blender draws as its machine is set up.
 
-    `card`: its number among the setup's; None: the best one.
+    `card` is an index into the setup's cards; None means the best card.
     """
     backend = (BACKEND_OPTION, setup.backend) if has_factory_settings and setup.backend else ()
     if not setup.cards:

@@ -1,8 +1,8 @@
-"""The frames that a Blender run will write, and unfinished ones that an earlier run left.
+"""Predict the frame files of a Blender run, and deal with those that an earlier run has left.
 
-Blender skips frames that exist, so the worker names the outdated and unfinished ones, or moves the
-latter away. It only looks at files of the run's own frames, because other workers may be writing
-other files in the same folder.
+Blender skips frames that exist. So the worker tells it which ones are outdated or unfinished, or
+moves unfinished ones away. The worker only looks at files of the run's own frames, because other
+workers may be writing other files in the same folder.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ from flamenco_p2p.rules.frames.blender_arguments import render_commands
 from flamenco_p2p.rules.frames.output_files import frame_path
 from flamenco_p2p.system import drives
 
-# Formats, by their names in Blender's Python API and on its command line, with the extensions of
-# their files. Blender keeps the longer ones if the path already has them.
+# This maps format names, of Blender's Python API and of its command line, to file extensions.
+# Blender keeps the second extension of a format if the path already has it.
 _EXTENSIONS: Final = {
     "AVIF": (".avif",),
     "BMP": (".bmp",),
@@ -48,7 +48,7 @@ _MOVIES: Final = ("FFMPEG", "MPEG", "AVI_RAW", "AVIRAW", "AVI_JPEG", "AVIJPEG")
 def count_frames(args: Sequence[str]) -> int:
     """Return how many frames this Blender command line renders at least."""
     return sum(
-        # The .blend may have a step that leaves out some of a range.
+        # A range counts as one frame, as the .blend may have a frame step that leaves out the rest.
         1 if "start" in command.options else max(1, len(command.frames))
         for command in render_commands(args)
     )
@@ -57,8 +57,8 @@ def count_frames(args: Sequence[str]) -> int:
 def expected_frame_patterns(args: Sequence[str], blendfile: str) -> list[str]:
     """Return absolute glob patterns for the frames that a Blender command line will write.
 
-    `args`: the arguments after the blend file, in Blender's order. Empty for movies, and if only
-    the blend file has the output path or the frame range.
+    `args` are the arguments after the blend file, in Blender's order. The list is empty for movies,
+    and if only the blend file has the output path or the frame range.
     """
     patterns = [
         pattern
@@ -69,7 +69,7 @@ def expected_frame_patterns(args: Sequence[str], blendfile: str) -> list[str]:
 
 
 def matching_files(patterns: Iterable[str]) -> list[str]:
-    """Return the images that match such patterns. Blocks."""
+    """Return the image files that match glob patterns. Blocks."""
     return [
         path
         for pattern in patterns
@@ -81,19 +81,19 @@ def matching_files(patterns: Iterable[str]) -> list[str]:
 def outdated_frames(
     patterns: Iterable[str], *, known: Collection[str], stale: Iterable[str], from_scratch: bool
 ) -> list[str]:
-    """Return the files that a run must not skip; each stays until its new one arrives. Blocks.
+    """Return the existing files that a run must render again instead of skipping them. Blocks.
 
-    These are all `stale` files; with `from_scratch`, also those that `patterns` match. `known`
-    files are new.
+    These are all `stale` files; with `from_scratch`, also the files that `patterns` match. `known`
+    files are up to date. An outdated file stays in place until its replacement arrives.
     """
     found = {*stale, *(matching_files(patterns) if from_scratch else ())}
     return sorted(found - {*known})
 
 
 def unfinished_frames(patterns: Iterable[str], *, known: Collection[str]) -> list[str]:
-    """Return the files that `patterns` match and that are no whole pictures. Blocks.
+    """Return the files that `patterns` match and that are not complete pictures. Blocks.
 
-    `known` files are complete, and so were those with the farm's mark; neither is read.
+    `known` files and files with the farm's mark count as complete, and are not read.
     """
     unknown = (path for path in dict.fromkeys(matching_files(patterns)) if path not in known)
     unmarked = (path for path in unknown if not has_output_mark(path))
@@ -109,7 +109,10 @@ def move_unfinished_frames_aside(patterns: Iterable[str], *, known: Collection[s
 
 
 def check_skipped_frames(skipped: Iterable[str]) -> str | None:
-    """Rename the farm's frames that a power failure has damaged, and say so. Blocks."""
+    """Rename skipped frames of the farm that a power failure has damaged. Blocks.
+
+    Returns a sentence about the first such frame, or None.
+    """
     marked = (path for path in dict.fromkeys(skipped) if has_output_mark(path))
     broken = [path for path in marked if check_image(Path(path)) is ImageState.BROKEN]
     move_doubtful_frames_aside(broken)
@@ -124,7 +127,7 @@ def move_doubtful_frames_aside(paths: Iterable[str]) -> list[str]:
             if Path(path).is_file():
                 new_path = _set_aside(path)
                 lines.append(f"moved a frame that may be wrong to {new_path}")
-        except OSError as error:  # the task has failed already, for a reason that people must see
+        except OSError as error:  # Raising would hide the reason why the task has failed.
             lines.append(f"{path} may be wrong, and cannot be renamed: {error}")
     return lines
 
@@ -135,7 +138,7 @@ def _set_aside(path: str) -> Path:
 
 def claim_saved(path: str) -> None:
     """Record that the farm has made a file which Blender has saved without staging. Blocks."""
-    with suppress(OSError):  # the check of saved files reports it
+    with suppress(OSError):  # `check_saved_frames` reports a file that cannot be read.
         if not has_output_mark(path):
             Writer.for_shared(Path(path).parent, drives.progress).claim(Path(path))
 
@@ -164,7 +167,7 @@ def has_files(folder: str) -> bool:
 
 
 def file_identity(path: str) -> tuple[int, ...]:
-    """Return numbers that differ when the file was saved again; none if it cannot be read."""
+    """Return numbers that change when the file is saved again; () if it cannot be read."""
     try:
         status = Path(path).stat()
     except OSError:

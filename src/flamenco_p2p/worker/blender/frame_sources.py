@@ -15,7 +15,10 @@ from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 
 
 class FrameSources:
-    """Reads the lines of one request. `identity`: the `file_identity` of its .blend before."""
+    """Reads from the output of one request which keys, raw passes and files its frames have.
+
+    `identity` is the `file_identity` that the .blend had before the request.
+    """
 
     def __init__(self, identity: tuple[int, ...] = ()) -> None:
         self.is_making_keys = False
@@ -25,11 +28,11 @@ class FrameSources:
         self._opened: list[OpenedFile] = []
 
     def add(self, line: str) -> bool:
-        """Return whether the line was one for this class."""
+        """Parse a line of Blender's output; return whether it was consumed and needs no logging."""
         if line.endswith(marks := (lines.KEYS_BEGIN, lines.KEYS_END)):
             self.is_making_keys = line.endswith(lines.KEYS_BEGIN)
-            return line in marks  # else it begins with a message without a line end
-        with suppress(msgspec.DecodeError):  # a script of the file may print anything
+            return line in marks  # If a message without a line end precedes the mark, log the line.
+        with suppress(msgspec.DecodeError):  # A script of the file may print anything.
             if line.startswith(lines.FRAME_KEY):
                 key = line.removeprefix(lines.FRAME_KEY)
                 self._keys.append(msgspec.json.decode(key, type=RecordedKey))
@@ -58,12 +61,12 @@ class FrameSources:
         )
 
     def opened(self) -> list[OpenedFile]:
-        """Return the .blend and its libraries; none if they are unknown, or too many."""
+        """Return the opened .blend and its libraries; [] if they are unknown, or too many."""
         if not (self._identity and 0 < len(self._opened) <= MAX_AT_ONCE):
             return []
         blend, *libraries = self._opened
         _, size, mtime_ns = self._identity
         if (blend.size, blend.mtime_ms) != (size, mtime_ns // 10**6):
-            # It was saved while Blender started, which may have read either version.
+            # The .blend was saved while Blender started, so Blender may have read either version.
             blend = structs.replace(blend, size=0, mtime_ms=0)
         return [blend, *libraries]

@@ -21,7 +21,11 @@ async def differs_from_earlier(
     programs: Programs,
     copies: Path | None = None,
 ) -> bool:
-    """What cannot be compared counts as different. `copies`: see `files/check_copies`."""
+    """Return whether a saved file differs from the earlier picture that the job has brought for it.
+
+    Files that cannot be compared count as different. `copies` is the folder of the earlier
+    pictures in a shared folder; see `files/check_copies`.
+    """
     pairs = await drives.wait(saved[0], _pairs, saved, folders, copies) if saved else []
     if not pairs:
         return False
@@ -38,7 +42,7 @@ async def differs_from_earlier(
 def _pairs(
     saved: Iterable[str], folders: TaskFolders | None, copies: Path | None
 ) -> list[tuple[Path, Path]]:
-    """Return files, each with its earlier picture. Blocks."""
+    """Pair each saved file with its earlier picture, if it has one. Blocks."""
     has_copies = copies is not None and os.path.lexists(copies)
 
     def candidates(path: Path) -> list[Path]:
@@ -54,5 +58,5 @@ def _pairs(
 
 
 def _beside(picture: Path) -> Path:
-    """Return where the copy is if its job has no folder for copies, as in older versions."""
+    """Return the path beside a picture at which older versions put the earlier picture's copy."""
     return picture.with_name(name_to_compare(picture.name))

@@ -24,7 +24,7 @@ from flamenco_p2p.rules.errors import error_in, is_out_of_memory, quote_error
 
 # Blender 5 puts a time and a category before the message: `00:00.327  render           | Saved: …`.
 _LINE_PREFIX: Final = r"(?:^\s*|render +\| +)"
-# It does so for errors, too, unless Python has caused them: `00:02.121  reports  | ERROR …`.
+# Blender 5 also prefixes errors, unless Python has caused them: `00:02.121  reports  | ERROR …`.
 _REPORT: Final = re.compile(r"^[\d:.]+ +reports +\| (ERROR|WARNING) ")
 _SAVED: Final = re.compile(_LINE_PREFIX + r"Saved: '(.+)'")
 _FRAME_TIME: Final = re.compile(
@@ -43,7 +43,7 @@ _READ_BLEND: Final = re.compile(r"(?:^|\| )Read blend: ")
 _DRIVER_ERROR: Final = re.compile(r"^Error in (?:Py)?Driver")
 _SCRIPT_FAILED: Final = re.compile(r"^Error: script failed, ")
 _UNREADABLE_SCRIPT: Final = re.compile(r"^(?:Error: Python: )?(\w+: Python file .+)")
-# A syntax error has no first line of its own, only the place in the file.
+# A syntax error has no line "Traceback", so the line with the place in the file matches, too.
 _TRACEBACK: Final = re.compile(
     r"Traceback \(most recent call last\):|^(?:Error: Python:)?\s+File \".*\", line \d+$"
 )
@@ -64,7 +64,8 @@ _DRAWING_LACKS_MEMORY: Final = (
     r"Most likely (?:out of GPU memory|an out of memory issue)|"
     r"Unable to upload data to \w+ buffer .*could not be allocated"
 )
-# These also have other causes, such as a missing texture, or Blender finds a way around them.
+# The added lines may mean a full card. But they have other causes, too, such as a missing texture,
+# or Blender finds a way around the problem.
 _DRAWING_MAY_LACK_MEMORY: Final = re.compile(
     f"{_DRAWING_LACKS_MEMORY}|"
     r"GL_OUT_OF_MEMORY|VK_ERROR_OUT_OF_DEVICE_MEMORY|could be an out of memory|"
@@ -72,7 +73,8 @@ _DRAWING_MAY_LACK_MEMORY: Final = re.compile(
     r"Failed to allocate GPU buffers|Error: Could not (?:allocate|create 3D texture)"
 )
 
-_SCRIPT_TO_RUN: Final = re.compile(r", line [0-9]+ \(")  # by the job type Run a Script
+# An exception with this text comes from the artist's script in the job type "Run a Script".
+_SCRIPT_TO_RUN: Final = re.compile(r", line [0-9]+ \(")
 
 _Message = str | Callable[[re.Match[str]], Notice]
 
@@ -83,28 +85,31 @@ LACKS_SOMETHING: Final = (errors.NO_DENOISER, errors.NO_FEATURE, errors.NO_ENGIN
 class Effect(Enum):
     """What an issue means for the task; see docs/rendering.md, "What Blender reports"."""
 
-    ENDS_RUN = auto()  # it cannot succeed any longer
-    FAILS_TASK = auto()  # whatever the exit status; frames saved from now on may be wrong
-    WARNING = auto()  # Blender goes on as for the artist; the notice is shown with the frame
-    EXPLANATION = auto()  # may be the reason if Blender ends with an error
+    ENDS_RUN = auto()  # The run cannot succeed any longer, so Blender is ended at once.
+    FAILS_TASK = auto()  # The task fails whatever the exit status; later frames may be wrong.
+    WARNING = auto()  # Blender goes on as it would for the artist, and the frame gets a remark.
+    EXPLANATION = auto()  # The issue may be the reason if Blender ends with an error.
 
 
 class BlenderIssue(Struct, frozen=True):
     notice: Notice
     effect: Effect
-    feature: str = ""  # that this Blender lacks; the run cannot succeed if the scene uses it
+    feature: str = ""  # Blender lacks this feature; the run cannot succeed if the scene uses it.
 
 
 class ParsedLine(Struct, frozen=True):
-    """The meaning of one line. `rendering_s` and `saving_s`: of the frame that it ends."""
+    """The meaning of one line of Blender's output.
+
+    If the line ends a frame, `rendering_s` and `saving_s` are the times of that frame.
+    """
 
     saved: str | None = None
-    doubtful: str | None = None  # saved after an error that fails the task
+    doubtful: str | None = None  # This file was saved after an error that fails the task.
     kept: str | None = None
-    """A frame of this run that existed already and stays."""
+    """The path of a frame that Blender has skipped because it exists already."""
     step: bool = False
     ends_frame: bool = False
-    """The line has a time in Blender's own form, unlike the seconds that scripts print."""
+    """Whether the line has a frame time in Blender's own form, unlike those that scripts print."""
     issue: BlenderIssue | None = None
     rendering_s: float = 0.0
     saving_s: float = 0.0
@@ -115,9 +120,9 @@ class BlenderOutput:
     """Parses the output of one run of Blender, line by line."""
 
     def __init__(self, *, file_read: bool = False, secondary: Collection[str] = ()) -> None:
-        """`file_read`: Blender has read the file before.
+        """Pass `file_read` if Blender has read its .blend before this output begins.
 
-        `secondary`: features without which Blender only leaves out a part of the picture.
+        `secondary` are the features without which Blender only leaves out a part of the picture.
         """
         self._secondary = secondary
         self.finished = self._written = 0
@@ -154,7 +159,8 @@ class BlenderOutput:
         if took := _FRAME_TIME.search(line):
             self.finished += 1
             saving_s = _seconds(took[2] or "0")
-            rendering_s = max(0.001, _seconds(took[1]) - saving_s)  # Blender counts hundredths
+            # Blender's times may round to zero.
+            rendering_s = max(0.001, _seconds(took[1]) - saving_s)
             return ParsedLine(
                 step=True, ends_frame=":" in took[1], rendering_s=rendering_s, saving_s=saving_s
             )
@@ -183,16 +189,16 @@ class BlenderOutput:
 
     @property
     def frames(self) -> int:
-        """Rendered and skipped ones. Not every Blender reports both the time and the file."""
+        """The number of rendered and skipped frames. Some Blenders omit the time or the file."""
         return max(self.finished, self._written)
 
     def failure_reasons(self) -> list[Notice]:
-        """Return why the run has failed, whatever its exit status; none if it has not."""
+        """Return why the run has failed, whatever its exit status; [] if it has not failed."""
         failures = (Effect.ENDS_RUN, Effect.FAILS_TASK)
         return [one.notice for one in self._issues if one.effect in failures]
 
     def likely_reasons(self) -> list[Notice]:
-        """Return the likely reasons of a failure: known ones, else Blender's last error."""
+        """Return the likely reasons of a failure: the known issues, or Blender's last error."""
         return self.failure_reasons() or [*filter(None, [self._last_error])]
 
     def explanation(self) -> list[Notice]:
@@ -215,7 +221,7 @@ class BlenderOutput:
         return BlenderIssue(Notice(remarks.INCOMPLETE, {"what": str(issue.notice)}), Effect.WARNING)
 
     def _remember_error(self, line: str, issue: BlenderIssue | None) -> None:
-        """Remember what may have ended Blender. After a warning, it has gone on."""
+        """Remember the last error that may have ended Blender. Warnings do not count."""
         if card := _CARD_TYPE.match(line):
             self._card_type = card[1]
         if issue is not None:
@@ -224,7 +230,8 @@ class BlenderOutput:
         elif error := error_in(line):
             self._last_error = said(f"Blender says: {error}")
         elif line.startswith("- ") and (last := str(self._last_error)).endswith(":"):
-            self._last_error = said(last + line.removeprefix("-"))  # the first reason in a list
+            # The first item explains the error.
+            self._last_error = said(last + line.removeprefix("-"))
 
     def _parse_traceback(self, line: str) -> BlenderIssue | None:
         """Return the issue for a Python exception once the last line of its traceback has come.
@@ -268,7 +275,7 @@ def may_lack_card_memory(line: str) -> bool:
 
 
 def first_sample_s(line: str) -> float | None:
-    """Return how long a frame had taken when a line about its samples was printed, if it is one."""
+    """Return how long the frame has taken so far, if the line reports a sample; else None."""
     match = _SAMPLE_TIME.search(line)
     return None if match is None else _seconds(match[1])
 
@@ -284,9 +291,9 @@ def _seconds(text: str) -> float:
 class _IssuePattern(Struct, frozen=True):
     effect: Effect
     pattern: re.Pattern[str]
-    message: _Message  # a code, whose values are the named groups of `pattern`
-    feature: str = ""  # that this Blender lacks; `{0}` is the first group
-    needs_card: bool = False  # it only applies while a graphics card renders
+    message: _Message  # A string is a notice code, whose values are the pattern's named groups.
+    feature: str = ""  # Blender lacks this feature. `{0}` stands for the pattern's first group.
+    needs_card: bool = False  # If True, the pattern only applies while a graphics card renders.
 
 
 def _issue(effect: Effect, pattern: str, message: _Message, **more: Any) -> _IssuePattern:
@@ -300,7 +307,7 @@ _explanation = partial(_issue, Effect.EXPLANATION)
 
 
 def _saying(text: str) -> _Message:
-    """For issues on which no rule decides. `{0}` is the first group."""
+    """Return a plain-text message, for issues that need no code. `{0}` is the first group."""
     return lambda match: said(text.format(*match.groups()))
 
 
@@ -309,7 +316,10 @@ def _incomplete(what: str) -> _Message:
 
 
 def _missing_file(pattern: str, what: str) -> _IssuePattern:
-    """Blender renders without the file, and the artist was asked before the job was submitted."""
+    """Return the pattern for a missing file.
+
+    It only warns, as Blender renders without the file and the artist was asked at submission.
+    """
     return _warning(
         pattern, lambda match: Notice(remarks.MISSING, {"what": what, "path": match[1]})
     )
@@ -360,11 +370,11 @@ _PATTERNS: Final = (
         ),
     ),
     _fails_task(r"Error: engine not found ['\"](.*)['\"]", _no_engine),
-    _warning(  # it would render with EEVEE instead
+    _warning(  # Without the scene's engine, Blender would render with EEVEE instead.
         r"Engine '(\w+)' not available for scene", _no_engine, feature="{0}"
     ),
     _ends_run(r"Build without OpenImageDenoise", lambda _: lacking(DENOISER), feature=DENOISER),
-    _ends_run(  # the Python package is built without the solver's functions
+    _ends_run(  # The `bpy` package is built without the functions of the fluid solver.
         r"^AttributeError: 'LevelsetGrid' object has no attribute",
         lambda _: lacking("the simulation of liquids and smoke"),
     ),
@@ -430,11 +440,11 @@ _PATTERNS: Final = (
         r"[Oo]ut of memory in (?:CUDA|HIP|cu|hip)|couldn't allocate integrator state",
         errors.CARD_TOO_SMALL,
     ),
-    # Not `CARD_TOO_SMALL`: the farm would then look for a larger card for Cycles, or a processor.
+    # This is not `CARD_TOO_SMALL`, for which the farm would look for another device for Cycles.
     _fails_task(
         _DRAWING_LACKS_MEMORY, _saying("The graphics card ran out of memory while Blender drew.")
     ),
-    # The denoiser's words; Cycles' own about main memory begin with a capital.
+    # The denoiser writes this in lower case; Cycles' message about main memory has a capital.
     _fails_task(r"(?i:error):? out of memory$", errors.CARD_TOO_SMALL, needs_card=True),
     _fails_task(
         r"(?:^|[:,|] |ERROR )(?i:out of memory)(?: (?:in|on|while) .+)?[.!]?$|"
@@ -452,7 +462,7 @@ _PATTERNS: Final = (
     _ends_run(f"^{lines.NO_CARD}", errors.NO_CARD),
     _ends_run(f"^{lines.NO_OSL_CARD}", errors.NO_OSL_CARD),
     _ends_run(f"^{lines.NO_OPTIX}", errors.NO_OPTIX),
-    # Blender goes on with its dead device, and saves empty or old pictures.
+    # The run must end here, as Blender would go on with the lost device, and save wrong pictures.
     _ends_run(r"VK_ERROR_DEVICE_LOST|Vulkan: device lost", errors.DEVICE_LOST),
     _warning(r"Shadow buffer full", remarks.SHADOWS_MISSING),
     _warning(f"^{lines.ON_PROCESSOR}", remarks.ON_PROCESSOR),

@@ -1,4 +1,4 @@
-"""What Blender does with pictures outside of tasks: convert and compare them, and a test frame."""
+"""Use Blender outside of tasks: convert and compare pictures, and render a test frame."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ from flamenco_p2p.worker.programs import (
 from flamenco_p2p.worker.tasks.task_files import make_thumbnail_and_preview
 
 _CONVERSION_LIMIT_S: Final = 120.0
-_LINEAR: Final = (".exr", ".hdr", ".dpx", ".cin")  # other files contain the view transform
+_LINEAR: Final = (".exr", ".hdr", ".dpx", ".cin")  # Other formats have the view transform applied.
 
 RENDER_LIMIT_S: Final = 120.0
 TEST_FRAME: Final = 5
@@ -43,14 +43,14 @@ TEST_FRAME: Final = 5
 
 class Conversion(NamedTuple):
     path: Path
-    name: str  # has the file's extension
+    name: str  # The format is read from this name, as `path` may have no extension.
     render_pass: str
     exposure: float
-    view: dict[str, object]  # the job's `view_settings`
+    view: dict[str, object]  # These are the job's overrides of `view_settings`.
 
 
 async def convert(blender: BlenderProgram, wanted: Conversion) -> tuple[bytes, str]:
-    """Return the PNG, and its `ConversionAnswer` as JSON.
+    """Convert one pass of an image to a PNG; return the PNG and a `ConversionAnswer` as JSON.
 
     Raises `Refused` if the image is at fault, else `TemporarilyUnavailable`.
     """
@@ -87,7 +87,10 @@ def _write_request(folder: Path, wanted: Conversion) -> None:
 async def look_the_same(
     pairs: Iterable[tuple[Path, Path]], programs: Programs, *, is_exact: bool = False
 ) -> bool:
-    """Compare files as `check/tolerance.look_alike` does. Raises `OSError`."""
+    """Return whether the two files of each pair show the same picture. Raises `OSError`.
+
+    Unless `is_exact`, Blender compares differing files with `check/tolerance.look_alike`.
+    """
     differing = await asyncio.to_thread(_differing, pairs)
     if not differing or is_exact:
         return not differing
@@ -115,7 +118,7 @@ async def _compare(request: ComparisonRequest, programs: Programs) -> bool:
 class TestFrame(NamedTuple):
     blender: str
     seconds: float
-    picture: bytes  # a thumbnail
+    picture: bytes  # This is a JPEG thumbnail of the frame.
 
 
 async def render_test_frame(programs: Programs) -> TestFrame:

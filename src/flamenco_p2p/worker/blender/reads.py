@@ -1,4 +1,7 @@
-"""What scripts and nodes have looked for, as `in_blender/scripts/script_reads` tells."""
+"""Collect the files that scripts and nodes have looked for, from Blender's output.
+
+`in_blender/scripts/script_reads` prints these lines.
+"""
 
 from __future__ import annotations
 
@@ -20,36 +23,41 @@ from flamenco_p2p.farm.notices import Notice, remarks
 from flamenco_p2p.in_blender.protocol.lines import OBSERVED, Observed
 from flamenco_p2p.rules.files.origins import Origins
 
-MAX_READS: Final = 20  # each completed task stores them in the farm's tables
+MAX_READS: Final = 20  # The limit is low, as each completed task stores its reads in the tables.
 
 _IN_AN_ERROR: Final = re.compile(r"""['"]((?:/|[A-Za-z]:)[^'"]+)['"]|open file:? ([^'"].+)""")
 _WITHOUT_FOLDER: Final = re.compile(r"PLY Importer: (.+): Invalid PLY header")
 
 
 class ObservedReads:
-    """All since Blender has opened its file: a script may read once for many frames."""
+    """The files that scripts and nodes have looked for since Blender has opened its .blend.
+
+    They are kept across tasks, because a script may read a file once for many frames.
+    """
 
     def __init__(self) -> None:
         self.clear()
 
     def clear(self) -> None:
-        self.delivered: dict[str, str] = {}  # the places of results, by where scripts saved them
-        self._folder = ""  # of the submitted .blend
-        self.found: dict[tuple[str, str], Read] = {}  # by this machine's path and pattern
+        # This maps a script's saved paths to the results' paths.
+        self.delivered: dict[str, str] = {}
+        self._folder = ""  # This is the folder of the submitted .blend.
+        # The keys are a local path and a glob pattern.
+        self.found: dict[tuple[str, str], Read] = {}
         self._in_errors: set[tuple[str, str]] = set()
-        self.of_nodes: list[Notice] = []  # the first that lacks a file
+        self.of_nodes: list[Notice] = []  # This has a remark on the first node that lacks a file.
 
     def add(self, line: str) -> bool:
-        """Take a line of Blender's; return whether it says nothing else."""
-        before, mark, facts = line.partition(
-            OBSERVED
-        )  # Blender's own line may have been unfinished
-        with suppress(ValueError):  # a script may print anything
+        """Parse a line of Blender's output; return whether it was only an observation."""
+        # The mark may follow a line of Blender's own that had no line end.
+        before, mark, facts = line.partition(OBSERVED)
+        with suppress(ValueError):  # A script may print anything, even the mark.
             match json.loads(facts) if mark else None:
                 case [Observed.OPENING]:
                     self.clear()
                 case [Observed.OPENED, str(folder)]:
-                    self._folder = self._folder or folder  # a script may open other files
+                    # The first file counts; scripts may open more.
+                    self._folder = self._folder or folder
                 case [Observed.READ, str(path), str(pattern), int(size), bool(is_missing)]:
                     self.found[path, pattern] = Read(path, pattern, size, is_missing)
                 case [Observed.WRITTEN, str(path)]:
@@ -65,29 +73,34 @@ class ObservedReads:
         return bool(mark) and not before
 
     def add_errors(self, *notices: Notice) -> None:
-        """Take the paths that messages of Blender's name: its loaders report in no other way."""
+        """Record the paths in Blender's messages, the only trace of what its loaders looked for."""
         for message in (str(value) for one in notices for value in one.values.values()):
             self._in_errors.update(("".join(one), "") for one in _IN_AN_ERROR.findall(message))
             if name := _WITHOUT_FOLDER.search(message):
                 self._in_errors.add(("//", f"**/{glob.escape(name[1])}.ply"))
 
     def for_farm(self, folders: TaskFolders | None) -> tuple[Read, ...]:
-        """Return them as the artist's machine can find them."""
+        """Return the reads for a task's report, with paths that are valid for the artist."""
         reads = []
         for (path, _), read in self.found.items():
             if folders and _is_of_node(path, folders) and not _is_copy(path, folders):
                 continue
-            shown = path[:2] + path[2:].replace(os.sep, "/")  # a server is not relative
+            # A server path keeps its leading backslashes, as "//" means relative to the .blend.
+            shown = path[:2] + path[2:].replace(os.sep, "/")
             if folders is None or _is_copy(path, folders):
-                with suppress(ValueError):  # it is on another drive
+                with suppress(ValueError):  # A file on another drive has no relative path.
                     shown = f"//{PurePath(os.path.relpath(path, self._folder)).as_posix()}"
-            size = 0 if folders and _is_copy(path, folders) else read.size  # not the artist's
+            # A copy's size may differ from that of the artist's file, so it is left out.
+            size = 0 if folders and _is_copy(path, folders) else read.size
             shown = shown.encode(errors="replace").decode()
             reads.append(structs.replace(read, path=shown, size=size))
         return _condensed(reads)
 
     def remarks(self, folders: TaskFolders, origins: Origins) -> list[Notice]:
-        """Return what the results lack because of them. Blocks."""
+        """Return remarks on files that were read, but not copied or read by absolute path.
+
+        Blocks.
+        """
         left_out, unknown, absolute = list[str](), list[str](), list[str]()
         for path, pattern in (*self.found, *sorted(self._in_errors)):
             path = os.path.normpath(f"{self._folder}/{path[2:]}" if path[:2] == "//" else path)
@@ -95,7 +108,8 @@ class ObservedReads:
             if _is_copy(path, folders):
                 place = PurePath(os.path.relpath(path, folders.checkout)).as_posix()
                 found = origins.not_copied(own := origins.artists_path(place), pattern)
-                # A folder with copies is here, as are the results of scripts and of awaited jobs.
+                # Whatever exists here is not missing: folders of copies, and results of scripts or
+                # of awaited jobs.
                 left_out += [
                     one for one in found or () if not Path(path + one[len(own) :]).exists()
                 ]
@@ -109,7 +123,7 @@ class ObservedReads:
             remarks.NOT_COPIED: left_out, remarks.MAYBE_NOT_COPIED: unknown,
             remarks.ABSOLUTE_READ: absolute,
         }  # fmt: skip
-        # Only the first path is named: all tasks then say the same, however far their Blender is.
+        # Only the first path is named, so all tasks give the same remark, whatever else was read.
         noticed = [
             Notice(code, {"path": paths[0], "folder": re.split(r"/[^/]*[*?]|/[^/]*$", paths[0])[0]})
             for code, paths in kinds.items()
@@ -119,7 +133,11 @@ class ObservedReads:
 
 
 def _is_copy(path: str, folders: TaskFolders) -> bool:
-    """With `..`, a path may lead out of the checkout, which lacks the top of long paths."""
+    """Return whether a path is meant to name one of the job's copied files.
+
+    The folders above the checkout count, too. The checkout lacks the top of long paths, so a path
+    with `..` may lead out of it.
+    """
     return PurePath(path).is_relative_to(PurePath(folders.checkout).parent.parent)
 
 
@@ -138,7 +156,7 @@ def _condensed(reads: Collection[Read]) -> tuple[Read, ...]:
 
 
 def _wider(read: Read, pattern: str) -> Read:
-    """`pattern`: "" for one that stands for all numbers in the name."""
+    """Generalize a read to its folder and a glob `pattern`; "" only replaces numbers by `*`."""
     folder, _, name = read.path.rpartition("/")
     folder += "/." * (folder == "/")
     if not read.pattern:

@@ -32,26 +32,29 @@ from flamenco_p2p.worker.blender.reads import ObservedReads
 from flamenco_p2p.worker.capacity import FrameMemory, free_memory_share
 from flamenco_p2p.worker.frames_at_once import FrameCost
 
-# Blender is closed after these times, as people may need the memory.
-IDLE_LIMIT_S: Final = 180.0  # without a frame
-IDLE_ON_CARD_LIMIT_S: Final = 10.0  # the same, if it holds memory of a graphics card
-UNUSED_LIMIT_S: Final = 180.0  # without a job
-STUCK_S: Final = 60.0  # without use of processor or disk, after the first frame
-SPARE_AFTER_S: Final = 1.0  # a worker without a task for so long has probably finished its job
-ENOUGH_MEMORY: Final = 0.25  # of the machine's memory, as a submission reads the scene meanwhile
+# An unused Blender is closed after these times, as people may need its memory.
+IDLE_LIMIT_S: Final = 180.0  # A Blender with an open file waits this long for its next frame.
+IDLE_ON_CARD_LIMIT_S: Final = 10.0  # A Blender that holds graphics memory waits only this long.
+UNUSED_LIMIT_S: Final = 180.0  # A Blender that was started early waits this long for a job.
+# After its first frame, a Blender is stuck if it uses neither processor nor disk for this long.
+STUCK_S: Final = 60.0
+SPARE_AFTER_S: Final = 1.0  # A worker without a task for so long has probably finished its job.
+# An early Blender only starts if this share of the memory is free, as a submission needs some, too.
+ENOUGH_MEMORY: Final = 0.25
 
 OnLine = Callable[[str], Awaitable[None]]
-OnProcess = Callable[[int], None]  # takes a process id
+OnProcess = Callable[[int], None]  # The argument is a process id.
 
 
 class Setup(NamedTuple):
-    """What a Blender was started with: with equal setups, Blenders render equal frames."""
+    """How a Blender was started. Blenders with equal setups render equal frames."""
 
-    argv: tuple[str, ...]  # starts a Blender that waits for requests
-    file: tuple[int, ...] = ()  # tells versions of the .blend apart
-    without_file: tuple[str, ...] = ()  # starts one that opens the file with its first request
-    variables: tuple[tuple[str, str], ...] = ()  # added to the environment
-    family: tuple[str, ...] = ()  # the same for setups that differ only in scene and overrides
+    argv: tuple[str, ...]  # This command starts a Blender that waits for requests.
+    file: tuple[int, ...] = ()  # These numbers change when the .blend is saved again.
+    without_file: tuple[str, ...] = ()  # This command starts a Blender that opens the file later.
+    variables: tuple[tuple[str, str], ...] = ()  # These are added to Blender's environment.
+    # This is equal for setups that differ only in scene and overrides.
+    family: tuple[str, ...] = ()
 
 
 class _CardMayBeFull(Exception):
@@ -59,10 +62,10 @@ class _CardMayBeFull(Exception):
 
 
 class ResidentBlender:
-    """At most one open Blender.
+    """Keeps at most one Blender open between a slot's tasks, and reuses it if it fits.
 
-    Hold `lock` while rendering in it, and while another program runs for a task: so the programs of
-    a task wait for those of the one before.
+    Hold `lock` while rendering in it, and while any other program runs for a task. This makes the
+    programs of a task wait for those of the previous task.
     """
 
     def __init__(self, on_start: OnProcess, on_end: OnProcess) -> None:
@@ -70,17 +73,18 @@ class ResidentBlender:
         self._on_end = on_end
         self.lock = asyncio.Lock()
         self.early = EarlyBlender(on_start, on_end)
-        self.pid = 0  # of the newest Blender
-        self.cost: FrameCost | None = None  # of its last frame
-        self.record: BlenderCosts | None = None  # that came with its last answer
-        self.used_bytes = 0  # of memory; 0 while it is closed
-        self.room_for_more = 0  # how many more Blenders like it fit into the memory
+        self.pid = 0  # This is the id of the Blender that was started last.
+        self.cost: FrameCost | None = None  # This is the cost of Blender's last frame.
+        self.record: BlenderCosts | None = None  # Blender has sent this with its last answer.
+        self.used_bytes = 0  # This is Blender's memory, or 0 while it is closed.
+        self.room_for_more = 0  # This many more Blenders of its size fit into the memory.
         self.idle_cores = math.inf
-        self.uses_card = False  # for its last frame
-        self.card_assists = False  # a card composited or drew for the processor's last frame
-        self.on_card = 1  # the most Blenders while it shared its card; see `SharedCard`
-        self.warnings_of_file: list[Notice] = []  # from when it was opened
-        self.reads = ObservedReads()  # also those of a Blender that runs in its place
+        self.uses_card = False  # True if the Blender of the last frame has used a graphics card.
+        self.card_assists = False  # True if the processor rendered, and a card composited or drew.
+        # This is the peak number of Blenders while this one shared its card; see `SharedCard`.
+        self.on_card = 1
+        self.warnings_of_file: list[Notice] = []  # Blender gave these when it opened the file.
+        self.reads = ObservedReads()  # A one-off Blender in this slot records its reads here, too.
         self._idle: OpenBlender | None = None
         self.rendering: OpenBlender | None = None
         self._memory = FrameMemory()
@@ -108,7 +112,7 @@ class ResidentBlender:
         return idle is not None and idle.is_running and idle.setup == setup
 
     def can_reopen_for(self, setup: Setup) -> bool:
-        """Return whether the open Blender, once it opens its file again, is like a new one."""
+        """Return whether the open Blender can take on this setup by opening its file again."""
         if (idle := self._idle) is None or not (idle.is_running and idle.can_reopen):
             return False
         return bool(setup.family) and idle.setup._replace(argv=setup.argv) == setup != idle.setup
@@ -119,9 +123,9 @@ class ResidentBlender:
     async def render(self, setup: Setup, request: RenderRequest, on_line: OnLine) -> int:
         """Render frames in the open Blender, or in a new one that then stays open.
 
-        Returns the exit status of a Blender that renders only these frames. Cancelling ends
-        Blender, and so does a sign that a shared card is full; the status is then 1.
-        `request`, `on_line` and errors: see `OpenBlender.render`.
+        Returns the exit status that a Blender would have if it rendered only these frames.
+        Cancelling ends Blender, and so does a sign that a shared card is full; the status is then
+        1. See `OpenBlender.render` for `request`, `on_line` and errors.
         """
         if self._idle is not None and self.can_reopen_for(setup):
             self._idle.change_setup(setup)
@@ -151,7 +155,7 @@ class ResidentBlender:
             return status
         self._idle, self.cost, self.uses_card = blender, blender.cost, blender.uses_card
         self.card_assists, self.record = blender.card_assists, blender.record
-        # These outlive the worker's task. The next frame ends the second one, but not the first.
+        # Both asyncio tasks outlive the farm's task. The next frame cancels only the closing.
         if self._measuring is None or self._measuring.done():
             self._measuring = asyncio.create_task(self._measure(blender))  # noqa: TID251
         limit_s = IDLE_ON_CARD_LIMIT_S if blender.uses_card else IDLE_LIMIT_S
@@ -205,7 +209,10 @@ class ResidentBlender:
 
 
 def _measure_memory(pid: int) -> tuple[int, float, int]:
-    """Return a program's memory, the free share, and how many more such programs fit. Blocks."""
+    """Return a program's memory, the free share of memory, and how many more such programs fit.
+
+    Blocks.
+    """
     used_bytes = capacity.memory_bytes(pid)
     return used_bytes, free_memory_share(), capacity.room_for_more(used_bytes)
 
@@ -216,9 +223,10 @@ class OpenBlender:
     def __init__(self, setup: Setup, on_start: OnProcess, on_end: OnProcess) -> None:
         self.setup = setup
         self.pid = 0
-        self.cost: FrameCost | None = None  # of the last frame, except the first: it takes longer
+        self.cost: FrameCost | None = None  # None after the first frame, which takes longer.
         self.record: BlenderCosts | None = None
-        self.can_reopen = False  # opening its file again would leave nothing of its frames
+        # True if reopening the file would leave no trace of earlier frames.
+        self.can_reopen = False
         self.has_rendered = self.card_assists = self.uses_card = False
         self.keeps_scene = False
         self._on_start = on_start
@@ -229,7 +237,7 @@ class OpenBlender:
         self._mark = ""
         self._on_line: OnLine = self._keep_line
         self._first_lines: list[str] = []
-        self._first_request = 0.0, 0  # its seconds, and its frames
+        self._first_request = 0.0, 0  # These are the seconds and the frames of the first request.
         self._answer: asyncio.Future[str] | None = None
         self._slowest_s = 0.0
         self._call_mark = ""
@@ -245,15 +253,16 @@ class OpenBlender:
         self.setup, self.has_rendered, self._slowest_s = setup, False, 0.0
 
     def start(self, *, is_awaited: bool = False) -> None:
-        """Start Blender, unless that was done before. `render` does this, too.
+        """Start Blender unless it is running. `render` does this, too.
 
-        `is_awaited`: a person waits for its start, so its priority is only lowered when it renders.
+        With `is_awaited`, a person waits for the start, so the priority is only lowered once
+        Blender renders.
         """
         if self._is_awaited and self.pid:
             process.lower_priority(self.pid)
         self._is_awaited = is_awaited
         if self._process is None:
-            # `render` or `close` takes the task's result.
+            # This needs no task group, as `render` or `close` takes the task's result.
             self._process = asyncio.create_task(self._run())  # noqa: TID251
             self._process.add_done_callback(lambda _: self._call_ended.set())
 
@@ -275,7 +284,7 @@ class OpenBlender:
         self.start()
         assert self._process is not None  # noqa: S101 -- just started
         async with AsyncExitStack() as stack:
-            if self.has_rendered:  # else it may have to wait for the file
+            if self.has_rendered:  # Before that, Blender may be waiting idly for its file.
                 limit_s = max(STUCK_S, 3 * self._slowest_s)
                 timeout = idle_timeout(limit_s, is_suspended=lambda: process.is_suspended(self.pid))
                 watch = await stack.enter_async_context(timeout)
@@ -287,7 +296,7 @@ class OpenBlender:
         result = answer.result()
         if result == FAILED:
             await self.close()
-            return 0  # as a Blender that reports an error and ends
+            return 0  # A plain Blender also ends with 0 after an error; the output tells more.
         self._note_answer(RenderAnswer(*json.loads(result)), clock.steady_s() - began_s)
         return None
 
@@ -300,7 +309,7 @@ class OpenBlender:
         self.record = None if answer.costs is None else BlenderCosts(**answer.costs)
         self.can_reopen = answer.can_reopen
         self.card_assists, self.keeps_scene = answer.card_assists, answer.keeps_scene
-        # The driver keeps memory for as long as Blender runs.
+        # The flag is never reset, as the driver keeps card memory for as long as Blender runs.
         self.uses_card |= answer.cards > 0 or answer.card_assists
         self._slowest_s = max(self._slowest_s, took_s)
 
@@ -310,11 +319,14 @@ class OpenBlender:
 
     @property
     def is_called(self) -> bool:
-        """Whether a question is not answered yet; perhaps it never is."""
+        """Whether Blender still owes the answer to a question, which may never come."""
         return bool(self._call_mark) and not self._call_ended.is_set()
 
     async def ask(self, question: SceneQuestion, folder: str, answer_path: str) -> None:
-        """Let Blender answer a `QuestionMessage`, unless it ends or is busy."""
+        """Ask Blender about a scene, and wait until it has written its answer to `answer_path`.
+
+        Returns without an answer if Blender is busy with another question, or ends.
+        """
         if not self.is_running or self.is_called:
             return
         self._call_mark = secrets.token_hex(16)
@@ -366,7 +378,7 @@ class OpenBlender:
         if not mark:
             await self._on_line(line)
             return
-        if before:  # a message without a line end
+        if before:  # The mark has followed a message that had no line end.
             await self._on_line(before)
         if self._answer is not None and not self._answer.done():
             self._answer.set_result(result.strip())
@@ -376,14 +388,14 @@ class OpenBlender:
 
 
 def _cost_per_frame(answer: RenderAnswer, first_s: float, first_frames: int) -> FrameCost | None:
-    """Return what a frame took, from Blender's answer; None if it says nothing about others."""
+    """Return the cost of one frame from Blender's answer; None if its frames were not typical."""
     if not ((frames := answer.frames) and answer.is_steady):
         return None
     seconds = answer.frame_s or answer.seconds / frames
     start_s = max(0.0, first_s - first_frames * seconds)
-    if answer.keeps_scene:  # a new Blender prepares it once more to keep it, and for the check
+    if answer.keeps_scene:  # A new Blender prepares the scene again to keep it, and to check it.
         start_s *= 3
-    if answer.needs_earlier_frames:  # a new Blender would evaluate all of them
+    if answer.needs_earlier_frames:  # A new Blender would have to evaluate all earlier frames.
         start_s = math.inf
     processor_s = seconds * answer.processor_s / max(answer.seconds, 1e-6)
     return FrameCost(
@@ -397,10 +409,10 @@ async def _ignore_line(_: str) -> None:
 
 
 class EarlyBlender:
-    """At most one Blender that has no file yet.
+    """Keeps at most one Blender that is started ahead of its job, and has no file yet.
 
-    It starts while a job is being submitted, and again after that job: people who look at their
-    frames often send the next version soon.
+    The Blender starts while a job is being submitted, and again after that job: people who look at
+    their frames often send the next version soon.
     """
 
     def __init__(self, on_start: OnProcess, on_end: OnProcess) -> None:
@@ -413,7 +425,7 @@ class EarlyBlender:
 
     @property
     def pid(self) -> int:
-        """Its process id; 0: there is none."""
+        """The process id of the waiting Blender, or 0 if there is none."""
         return 0 if self._blender is None else self._blender.pid
 
     def fits(self, setup: Setup) -> bool:
@@ -421,13 +433,13 @@ class EarlyBlender:
         return self._has(setup) and self._blender is not None and not self._blender.is_called
 
     def waiting(self, program: Sequence[str]) -> OpenBlender | None:
-        """Return the Blender, if it is this program and has nothing to do."""
+        """Return the waiting Blender, if it was started with this program and is free."""
         blender = self._blender
         if blender is None or not blender.is_running or blender.is_called:
             return None
-        if process.is_suspended(blender.pid):  # with a task, as a person needs the machine
+        if process.is_suspended(blender.pid):  # It was suspended together with its slot's task.
             return None
-        # Other programs may come first, to limit its rights.
+        # Search the whole command line, as wrappers that limit Blender's rights may come first.
         return blender if "\0".join([*program, ""]) in "\0".join(blender.setup.argv) else None
 
     def _has(self, setup: Setup) -> bool:
@@ -436,7 +448,7 @@ class EarlyBlender:
         return blender.setup.argv == setup.without_file and not setup.variables
 
     async def start(self, argv: Sequence[str], *, is_awaited: bool = True) -> None:
-        """Start a Blender with `Setup.without_file`; keep one that was started in the same way."""
+        """Start a Blender without a file, unless one with this command line is waiting already."""
         setup = Setup(tuple(argv), without_file=tuple(argv))
         async with self._starting:
             if not self._has(setup):
@@ -446,22 +458,25 @@ class EarlyBlender:
                 self._blender = OpenBlender(setup, self._on_start, self._on_end)
                 self._blender.start(is_awaited=is_awaited)
             self._stop_closing()
-            # It outlives the caller, and nothing waits for it.
+            # This asyncio task outlives the caller, so it cannot belong to a task group.
             self._closing = asyncio.create_task(self._close_unused())  # noqa: TID251
 
     def want_spare(self, argv: Sequence[str]) -> None:
-        """Let `start_spare` start such a Blender, until one has waited in vain; (): none."""
+        """Set the command line for `start_spare`; with (), no spare Blender is started.
+
+        The wish is dropped once a Blender has waited for a job in vain.
+        """
         self._spare = argv
 
     async def start_spare(self) -> None:
         """Start the wanted Blender after a while. Cancel this when a task comes."""
         if self._spare:
             await asyncio.sleep(SPARE_AFTER_S)
-        if self._spare:  # still
+        if self._spare:  # The wish may have been withdrawn during the pause.
             await self.start(self._spare, is_awaited=False)
 
     def take(self, setup: Setup) -> OpenBlender | None:
-        """Return the Blender for this setup, if there is one; it then belongs to the caller."""
+        """Hand the waiting Blender over to the caller if it fits this setup; else return None."""
         if not self.fits(setup):
             return None
         self._stop_closing()

@@ -30,21 +30,26 @@ from flamenco_p2p.rules.files.origins import Origins
 from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.system import disk
 
-_SLASH: Final = rb"(?:/|\\\\?)"  # JSON doubles a backslash
+_SLASH: Final = rb"(?:/|\\\\?)"  # JSON doubles a backslash, so both forms match.
 _ONE_BACKSLASH: Final = re.compile(rb"(?<!\\)\\(?!\\)")
 _ENDS: Final = b"\"'@,;:<>|"
 _RELATIVE_IN_BLEND: Final = rb"//[^\0-\x1f/][^\0-\x1f]{0,700}(?=\0)"
 _RELATIVE_IN_TEXT: Final = rb'(?<=["@ ])[^"@\s/][^"@\n]{0,700}?\.\w{2,4}(?=["@\r\n])'
 _WITH_RELATIVE_PATHS: Final = frozenset((".mtl", ".gltf", ".usda"))
-# A .blend has fields of at least this size for paths. Other texts end where their block does, and
-# the header of the next block always has a control character or the code DATA.
+# A longer path may only be written into a .blend if it is in a path field, which has at least 768
+# bytes. Other texts end with their block. The next block's header gives that away, as it always has
+# a control character or the code DATA.
 _FIELD_BYTES, _HEADER_BYTES = 768, 40
 _HEADER: Final = re.compile(rb"[\x01-\x1f]|DATA")
 
 
 @dataclass(eq=False)
 class ResultPaths:
-    """It is made before Blender starts. `opened`: the .blend of the task."""
+    """Rewrites this machine's paths in a task's new result files to the artist's paths.
+
+    Create it before Blender starts, so that it knows the older files. `opened` is the .blend
+    that the task opens.
+    """
 
     folders: TaskFolders
     origins: Origins
@@ -55,9 +60,10 @@ class ResultPaths:
         self._known = self._results()
 
     def rewrite_new(self, delivered: Mapping[str, str], only: Sequence[str] = ()) -> list[Notice]:
-        """Return a remark if paths of this machine are left. `delivered`: see `ObservedReads`.
+        """Rewrite the paths in the new results; return a remark if paths of this machine are left.
 
-        `only`: the files of a frame, below the output folder, while Blender makes the next one's.
+        `delivered` is `ObservedReads.delivered`. `only` limits the work to the files of one frame,
+        relative to the output folder, while Blender is already writing those of the next frame.
         """
         self._delivered, wrong = delivered, set()
         paths = [Path(self.folders.outputs, one) for one in only]
@@ -69,7 +75,10 @@ class ResultPaths:
         return [Notice(remarks.LOCAL_PATHS, {"kinds": join_names(sorted(wrong))})] if wrong else []
 
     def _results(self, only: Sequence[Path] = ()) -> set[tuple[Path, int]]:
-        """Return files with their times, but no pictures, and none that earlier tasks have made."""
+        """Return the results that may contain paths, each with its modification time.
+
+        Pictures, videos, empty files and the files of earlier tasks are left out.
+        """
         paths = only or Path(self.folders.outputs).rglob("*")
         files = (one for one in paths if not (is_image(one.name) or is_video(one.name)))
         found = (
@@ -78,20 +87,22 @@ class ResultPaths:
         return {(one, s.st_mtime_ns) for one, s in found if s.st_size and not has_integrity_mark(s)}
 
     def _rewrite(self, file: Path) -> bool:
-        """Return whether no path of this machine is left in a result. Raises `OSError`."""
+        """Rewrite the paths in one result; return whether all are right now. Raises `OSError`."""
         checkout, outputs = map(PurePath, (self.folders.checkout, self.folders.outputs))
         marks = [os.fsencode(one) for one in (checkout.parent.name, outputs.name)]
         is_blend = read_blender_version(file) is not None
         with file.open("rb") as raw, mmap.mmap(raw.fileno(), 0, access=mmap.ACCESS_READ) as data:
             has_marks = any(data.find(one) >= 0 for one in marks)
-            if not is_blend and b"\0" in data[:4096]:  # FBX and Alembic name their source, too
+            # Other binary files are not changed. FBX and Alembic name their source .blend, which
+            # does no harm.
+            if not is_blend and b"\0" in data[:4096]:
                 uses = re.findall(re.escape(marks[0]) + rb"[^\0-\x1f]*", data) if has_marks else ()
                 return all(os.fsencode(PurePath(self.opened).name) in one for one in uses)
         if not (is_blend or has_marks or file.suffix in _WITH_RELATIVE_PATHS):
             return True
         with open_blend(file) as (source, compression):
             content = bytearray(source.read())
-        for root in () if is_blend else (checkout, outputs):  # JSON may escape a user's name
+        for root in () if is_blend else (checkout, outputs):  # JSON may have escaped a user's name.
             escaped, plain = (
                 json.dumps(str(root), ensure_ascii=one)[1:-1] for one in (True, False)
             )
@@ -109,7 +120,8 @@ class ResultPaths:
         if is_changed:
             import zstandard
 
-            part = Path(self.folders.outputs).with_name(f"{uuid4()}.part")  # is no result
+            # The temporary file lies outside the output folder, so it is never taken for a result.
+            part = Path(self.folders.outputs).with_name(f"{uuid4()}.part")
             part.write_bytes(zstandard.compress(content) if compression == "zstd" else content)
             disk.flush(part)
             disk.replace(part, file)
@@ -118,11 +130,11 @@ class ResultPaths:
     def _edits(
         self, file: Path, data: bytearray, *, is_blend: bool
     ) -> list[tuple[int, int, bytes]]:
-        """Return where the paths are that must change, and their new texts."""
+        """Return the start, the end and the new text of each path in a file that must change."""
         checkout, outputs = map(PurePath, (self.folders.checkout, self.folders.outputs))
         upwards = rb"(?://)?(?:\.\.%b)+%b" % (_SLASH, _spellings(*checkout.parts[-3:]))
         start = b"|".join((_spellings(*checkout.parts), _spellings(*outputs.parts), upwards))
-        # In a text, the end of a path is unknown. Its rest stays right if only its start changes.
+        # In a text file, a path's end is unknown. That does no harm, as only its start changes.
         pattern = rb"(%b)(?:(?!%b)[^\0-\x1f%b])*" % (start, start, b"" if is_blend else _ENDS)
         saved = next((one for one, to in self._delivered.items() if file == Path(to)), self.opened)
         if is_blend or (saved != self.opened and file.suffix in _WITH_RELATIVE_PATHS):
@@ -131,10 +143,10 @@ class ResultPaths:
         for match in re.finditer(pattern, data):
             old = match[0]
             if not is_blend and not _ONE_BACKSLASH.search(match[1] or b""):
-                old = _ONE_BACKSLASH.split(old)[0]  # it begins an escape, as of a letter in JSON
+                old = _ONE_BACKSLASH.split(old)[0]  # The backslash begins an escape, as in JSON.
             text = re.sub(r"\\+", "/", old.decode(errors="surrogateescape"))
             path = os.path.normpath(file.parent / text.removeprefix("//"))
-            if not match[1]:  # it is right for the place where the script has saved the file
+            if not match[1]:  # A relative path starts where the script has saved the file.
                 there = os.path.normpath(Path(saved).parent / text.removeprefix("//"))
                 path = "" if _exists(path) or not _exists(there) else there
             if new := self._artists_path(self._delivered.get(path, path)):
@@ -142,7 +154,8 @@ class ResultPaths:
                 is_relative = text.startswith("//") or not PurePath(text).is_absolute()
                 if is_relative and here and ntpath.splitdrive(here)[0] == ntpath.splitdrive(new)[0]:
                     new = "//" * is_blend + posixpath.relpath(f"/{new}", f"/{here}")
-                elif is_blend and new.startswith("//"):  # a server
+                elif is_blend and new.startswith("//"):
+                    # Blender would take a server's "//" as relative.
                     new = new.replace("/", "\\")
                 new += "/" * text.endswith("/")
                 edits.append(
@@ -151,7 +164,7 @@ class ResultPaths:
         return edits
 
     def _artists_path(self, path: str) -> str:
-        """Return "" for a path that is not in the task's folders."""
+        """Translate a path in the task's folders to the artist's machine; "" for other paths."""
         here, output = PurePath(path), self.origins.output
         if here.is_relative_to(self.folders.checkout):
             return self.origins.artists_path(here.relative_to(self.folders.checkout).as_posix())

@@ -10,12 +10,12 @@ from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
 
 
 class SharedCard:
-    """The Blenders of a worker's slots. Each renders inside `together` or `alone`."""
+    """Coordinates the Blenders of a worker's slots, which render inside `together` or `alone`."""
 
     def __init__(self, step_back: Callable[[int], None] = lambda _: None) -> None:
-        """`step_back` takes the number of Blenders that were too many."""
+        """`step_back` is called with a number of Blenders that has proved too many for a card."""
         self.step_back = step_back
-        self._cards: dict[ResidentBlender, int] = {}  # the number of each one's card
+        self._cards: dict[ResidentBlender, int] = {}  # The values are the indexes of the cards.
         self._at_work: list[ResidentBlender] = []
         self._entrance = asyncio.Lock()
         self._is_free = asyncio.Event()
@@ -29,7 +29,10 @@ class SharedCard:
     async def together(
         self, blender: ResidentBlender, card: int | None = None
     ) -> AsyncIterator[None]:
-        """Render beside the others. Those that share a card get the number of all in `on_card`."""
+        """Let a Blender render at the same time as the other Blenders.
+
+        If it shares its card, `on_card` of each Blender on that card gets the number of Blenders.
+        """
         async with self._entrance:
             self._cards[blender] = card or 0
             self._at_work.append(blender)
@@ -49,11 +52,11 @@ class SharedCard:
 
     @asynccontextmanager
     async def alone(self, blender: ResidentBlender) -> AsyncIterator[None]:
-        """Wait for the frames of the others, close their Blenders, and let none of them begin."""
+        """Let a Blender render alone: wait for the others, close them, and let none begin."""
         async with self._entrance:
             await self._is_free.wait()
             for other in self._cards.keys() - {blender}:
                 await other.close()
             blender.on_card = 1
             yield
-            await blender.close()  # the others begin next, and need the room
+            await blender.close()  # The other Blenders begin next, and need the card's memory.

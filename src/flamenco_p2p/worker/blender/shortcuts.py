@@ -1,4 +1,4 @@
-"""Take those shortcuts out of a request with which its job has had trouble on this machine."""
+"""Remove from a render request the shortcuts that have failed for its job on this machine."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def with_allowed_shortcuts(request: RenderRequest, programs: Programs, job: str)
 
 
 def _in_safe_mode(request: RenderRequest) -> RenderRequest:
-    """Return a request without all for which Blender would change the scene."""
+    """Return a request without any shortcut for which Blender would have to change the scene."""
     image = request["image"]
     return {
         **request,

@@ -16,9 +16,11 @@ from flamenco_p2p.system.own_folders import delete_tree
 
 
 class StagedFiles:
-    """The state of one run. `name`: see `in_blender/results/staging`; "" with copied files.
+    """Tracks the files that one run of Blender saves into staging folders, and their arrival.
 
-    `waiting`: the places of the files that Blender has reported as saved, but are still staged.
+    `name` is the name of these folders (see `in_blender/results/staging`), or "" if the job's files
+    are copied and need no staging. `waiting` has the final paths of the files that Blender has
+    saved, but not yet moved into place.
     """
 
     def __init__(self, name: str, job: str = "") -> None:
@@ -35,7 +37,7 @@ class StagedFiles:
 
     def add(self, line: str) -> bool:
         """Return whether a line of Blender's output is about staging, and says nothing else."""
-        with suppress(msgspec.DecodeError):  # a script of the file may print anything
+        with suppress(msgspec.DecodeError):  # A script of the file may print anything.
             if line.startswith(lines.STAGING):
                 folder = Path(msgspec.json.decode(line.removeprefix(lines.STAGING), type=str))
                 if self.name and folder.as_posix().endswith(f"/{self.name}"):
@@ -61,7 +63,9 @@ class StagedFiles:
         return news
 
     def finish(self) -> None:
-        """End a run that has succeeded; also delete what earlier attempts have left.
+        """After a successful run, put the last files in place and delete the staging folders.
+
+        The folders of earlier attempts are deleted, too.
 
         Files are still staged if a script has removed Blender's handlers. Blocks. Raises `OSError`.
         """
@@ -85,10 +89,13 @@ class StagedFiles:
 
 
 def delete_staging(folder: Path, *, is_task_done: bool) -> None:
-    """Delete a staging folder, whose name only this task gives to folders. Blocks."""
+    """Delete an attempt's staging folder, or those of all attempts if the task is done.
+
+    Blocks.
+    """
     if not os.path.lexists(folder.parent):
         return
     doomed = folder.parent if is_task_done else folder
     delete_tree(doomed, ignore_errors=True, has_other_record=True)
-    with suppress(OSError):  # it is gone, or another attempt has files there
+    with suppress(OSError):  # The parent is gone, or another attempt still has files there.
         folder.parent.rmdir()

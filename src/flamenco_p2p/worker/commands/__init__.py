@@ -31,7 +31,7 @@ async def execute(values: Mapping[str, Any], context: CommandContext) -> None:
     """Run any program, without a shell."""
     parameters = Parameters("exec", values)
     argv = [parameters.text("exe"), *parameters.text_list("args")]
-    context.stopwatch.is_complete = False  # the program may render
+    context.stopwatch.is_complete = False  # The program may render frames that nothing times.
     status = await run_logged(argv, context)
     if status != 0:
         raise CommandFailed(f"command exited abnormally with code {exit_code(status)}")

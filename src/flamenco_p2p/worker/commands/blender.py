@@ -68,10 +68,10 @@ _WITH_VALUE: Final = {
     *("-t", "--threads", "-s", "--frame-start", "-e", "--frame-end", "-j", "--frame-jump"),
     *("--gpu-backend", "--gpu-device", "--python-exit-code", "--log", "--log-level", "--verbose"),
 }
-_CYCLES_OPTION: Final = "--cycles-"  # after "--": read by Cycles, not by scripts
+_CYCLES_OPTION: Final = "--cycles-"  # Cycles, not a script, reads these options after "--".
 
-# Scripts without functions cannot leave anything behind that runs while frames are rendered. The
-# first names can do so nevertheless, the other ones depend on what is rendered, or render.
+# A script without functions leaves nothing behind that runs while frames are rendered, unless it
+# uses one of these names. They install code, depend on what is rendered, or render themselves.
 _LASTING_NAMES: Final = {
     *("handlers", "timers", "driver_namespace", "msgbus", "exec", "eval", "__import__"),
     *("render_init", "filepath", "frame_path", "frame_set", "frame_current", "ops", "argv"),
@@ -87,7 +87,8 @@ async def blender_render(values: Mapping[str, Any], context: CommandContext) -> 
     parameters = Parameters("blender-render", values)
     exe, blendfile = parameters.text("exe"), parameters.text_or_empty("blendfile")
     formats = (name for word, name in pairwise(parameters.text_list("args")) if word in _FORMAT)
-    features = tuple(name for name in formats if name in FEATURES)  # some Blenders lack these
+    # Some Blenders lack these formats.
+    features = tuple(name for name in formats if name in FEATURES)
     need = join_device_needs(context.device_need, DeviceNeed(features=features))
     run = partial(_render_with_fallback, parameters, image_part(values), context)
     await run_best_blender(exe, blendfile, need, context, run)
@@ -96,7 +97,7 @@ async def blender_render(values: Mapping[str, Any], context: CommandContext) -> 
 async def _render_with_fallback(
     parameters: Parameters, image: ImagePart | None, context: CommandContext, program: Sequence[str]
 ) -> None:
-    """Run a Blender; again with CUDA if OptiX fails. If that helps, CUDA keeps the file."""
+    """Render, and retry with CUDA if OptiX fails. If that helps, later tasks use CUDA at once."""
     render = partial(_render_within_memory, parameters, image, context, program)
     programs, need = context.programs, context.device_need
     scene = parameters.text_or_empty("blendfile"), need
@@ -122,7 +123,7 @@ async def _render_within_memory(
     program: Sequence[str],
     device_choice: Sequence[str],
 ) -> None:
-    """Run a Blender; the processor denoises a file for which the card's memory is too small."""
+    """Render, and retry with the processor denoising if the card's memory is too small for it."""
     render = partial(_render_with_working_backend, parameters, image, context, program)
     file, known = parameters.text_or_empty("blendfile"), context.programs.denoised_by_processor
     if file not in known:
@@ -145,7 +146,7 @@ async def _render_with_working_backend(
     program: Sequence[str],
     device_choice: Sequence[str],
 ) -> None:
-    """Run a Blender; again with OpenGL if Vulkan fails. If that helps, OpenGL keeps the file."""
+    """Render, and retry with OpenGL if Vulkan fails. If that helps, later tasks use OpenGL."""
     render = partial(_render_on_shared_card, parameters, image, context, device_choice)
     file, known = parameters.text_or_empty("blendfile"), context.programs.without_vulkan
     blender = context.programs.started_by(program)
@@ -178,9 +179,9 @@ async def _render_on_shared_card(
     device_choice: Sequence[str],
     program: Sequence[str],
 ) -> None:
-    """Run a Blender; again alone if it fails while others draw on the same graphics card.
+    """Render, and retry alone on the graphics card if Blender fails while others share the card.
 
-    A full card shows in countless ways, so any failure counts only once the Blender was alone.
+    A full card shows in countless ways, so a failure only counts once the Blender was alone.
     """
     render = partial(_render, parameters, image, context, program, device_choice)
     card, blender = context.shared_card, context.resident_blender
@@ -191,7 +192,7 @@ async def _render_on_shared_card(
         if blender.on_card == 1:
             raise
         card.step_back(blender.on_card)
-        if context.frame_finished is not None:  # the batch ends, and this frame begins anew
+        if context.frame_finished is not None:  # A batch just ends; its frame is tried again later.
             raise
         await context.log(f"note: this is rendered again, alone on the graphics card. {error}")
         async with card.alone(blender):
@@ -223,7 +224,8 @@ async def _render(
 
     is_range = image is not None and image.slices is not None
     if image is not None and is_range and context.folders is not None:
-        output = f"{context.folders.outputs}/{RANGES_FOLDER}/######"  # for an open Blender; unused
+        # An open Blender needs an output path in its request, although a range never uses it.
+        output = f"{context.folders.outputs}/{RANGES_FOLDER}/######"
         args += ("--render-output", output, "--render-frame", str(image.frame))
 
     patterns = await asyncio.to_thread(frame_files.expected_frame_patterns, args, blendfile)
@@ -256,7 +258,7 @@ async def _render(
     if request is None:
         if is_batch:
             raise OpenBlenderFailed("Its arguments need a Blender of its own.")
-        if not is_range:  # else the last task renders all of the image
+        if not is_range:  # A range is skipped here; the image's last task then renders it.
             await run.alone(argv)
         return
     arguments = [*begin, *before, *file, *_portable_arguments(request.setup)]
@@ -266,7 +268,7 @@ async def _render(
         await run.in_open_blender(
             argv,
             _command_line(program, [*arguments, *serve, *request.script_args]),
-            # Cycles reads the other arguments when Blender starts.
+            # An early Blender cannot get Cycles' options, as these are only read at the start.
             [] if request.script_args else _without_file(program, [*begin, *before]),
             {
                 "file": blendfile,
@@ -290,7 +292,8 @@ async def _render(
                 "raw_passes": await _pass_request(context),
                 "image": _image_request(image, request.setup, context),
             },
-            # Add-ons may remember anything, and Cycles reads its arguments only once.
+            # With add-ons or Cycles' options, no other job may share this Blender: add-ons may
+            # remember anything, and Cycles reads its options only once.
             () if profile or request.script_args else [*file, *_without_choices(request.setup)],
         )
 
@@ -300,7 +303,7 @@ async def _render(
         if is_batch or context.resident_blender.on_card > 1:
             raise
         await context.log(f"note: a new Blender renders this again, as an open one failed: {error}")
-        context.pass_order = None  # raw passes may be the cause
+        context.pass_order = None  # The raw passes may have caused the failure.
         is_plain = isinstance(error, CannotStayOpen) and not is_range
         outdated = await _outdated_frames(patterns, context, is_open=not is_plain)
         plain = _command_line(program, [*opens, *REPORT_OPEN_FILE, *_portable_arguments(args)])
@@ -313,13 +316,16 @@ async def _render(
 def _drawing_setup(
     programs: Programs, program: Sequence[str], own_args: Sequence[str]
 ) -> drawing.DrawingSetup:
-    """Return how a Blender draws on this machine; nothing if `program` or the job has chosen."""
+    """Return how a Blender draws on this machine; an empty setup if the arguments choose that."""
     blender = None if drawing.has_own_choice(own_args) else programs.started_by(program)
     return (blender and blender.drawing) or drawing.DrawingSetup()
 
 
 async def _remark_on_own_colours(context: CommandContext, *, is_at_risk: bool) -> None:
-    """Only a job with copied files can bring a configuration."""
+    """Remark that this machine's environment sets a colour configuration that the job lacks.
+
+    Only a job with copied files could have brought its own configuration.
+    """
     if is_at_risk and context.folders is not None and any(map(os.getenv, COLOUR_VARIABLES)):
         await context.remark(Notice(remarks.OWN_COLOURS))
 
@@ -383,7 +389,10 @@ async def _pass_request(context: CommandContext) -> PassRequest | None:
 def _image_request(
     image: ImagePart | None, setup: Sequence[str], context: CommandContext
 ) -> ImageRequest | None:
-    """Ranges with other overrides get another folder, so they are never merged."""
+    """Return the request for a part of an image; None if the task renders ordinary frames.
+
+    Ranges with other overrides get another folder, so that they are never merged.
+    """
     if image is None:
         return None
     digest = hashlib.sha256(repr((image.name, setup)).encode()).hexdigest()[:12]
@@ -399,7 +408,8 @@ def _image_request(
 def _command_line(program: Sequence[str], arguments: Sequence[str]) -> list[str]:
     """Return the command line of a Blender that ends if a script among its arguments fails.
 
-    By itself, Blender starts a thread for each core of the host. The job's own number comes later.
+    On a machine that is confined to some cores, the threads are limited, as Blender would start one
+    for each core of the host. A job's own `--threads` comes later, and so wins.
     """
     threads = ("--threads", str(resources.CORES)) if resources.IS_CONFINED else ()
     end = () if _SCRIPTS_OF_JOBS.isdisjoint(arguments) else ("--python-exit-code", "1")
@@ -412,7 +422,10 @@ def artist_profile(folders: TaskFolders | None) -> tuple[Sequence[str], Mapping[
 
 
 async def _profile_of(folders: TaskFolders | None) -> tuple[Sequence[str], Mapping[str, str]]:
-    """Short frames in a shared folder would notice a thread."""
+    """Return `artist_profile` without blocking the event loop.
+
+    A job in a shared folder has no profile, and skips the thread, which would slow short frames.
+    """
     return (
         artist_profile(None)
         if folders is None
@@ -434,8 +447,8 @@ def early_command_line(
 ) -> Sequence[str]:
     """Return the command line of a Blender for files of a version, before the file is known.
 
-    `values`: the parameters `exe` and `exeArgs` of `blender-render`. `need`: of the scene, as far
-    as it is known. Raises `CommandFailed`.
+    `values` has the parameters `exe` and `exeArgs` of `blender-render`. `need` names the scene's
+    devices, as far as they are known. Raises `CommandFailed`.
     """
     parameters = Parameters("blender-render", values)
     exe = parameters.text("exe")
@@ -468,7 +481,7 @@ def _portable_arguments(args: Sequence[str]) -> list[str]:
     portable: list[str] = []
     words = iter(args)
     for word in words:
-        if word == "--":  # the rest belongs to scripts
+        if word == "--":  # The remaining arguments belong to scripts.
             return [*portable, word, *words]
         value = next(words, None) if word in (*_OUTPUT, *_FORMAT, "--python-expr") else None
         if value is None:
@@ -493,8 +506,8 @@ async def _outdated_frames(
 ) -> list[str]:
     """Return the existing frames that Blender must not skip.
 
-    Only an open Blender in a shared folder takes them one by one. Other Blenders would skip
-    unfinished frames, or none at all, so these are moved away.
+    Only an open Blender in a shared folder can be told single frames. Other Blenders would skip
+    unfinished frames, or skip no frames at all, so unfinished frames are moved away for them.
     """
     names_unfinished, known = is_open and bool(context.staging_name), context.known_outputs
     if not names_unfinished:
@@ -527,16 +540,16 @@ async def _move_unfinished_frames_aside(patterns: Sequence[str], context: Comman
 
 
 class FrameRequest(NamedTuple):
-    setup: tuple[str, ...]  # the arguments after the file, without output path and frames
-    output: str  # an absolute path
+    setup: tuple[str, ...]  # These are the arguments after the file, without output and frames.
+    output: str  # This is an absolute path.
     frames: tuple[int, ...]
-    script_args: tuple[str, ...] = ()  # from "--" on
+    script_args: tuple[str, ...] = ()  # These are the arguments from "--" on.
 
 
 def split_frame_request(before: Sequence[str], args: Sequence[str]) -> FrameRequest | None:
-    """Return the request in a command line; None if only a Blender of its own can do the same.
+    """Turn a command line into a request for an open Blender; None if it needs a one-off Blender.
 
-    `before` and `args`: the arguments before and after the file. The frames must come last, and
+    `before` and `args` are the arguments before and after the file. The frames must come last, and
     scripts may only set properties.
     """
     own, script_args = split_at_script_arguments(args)
@@ -550,7 +563,7 @@ def split_frame_request(before: Sequence[str], args: Sequence[str]) -> FrameRequ
     if len(outputs) != 1 or sum(name in _FRAMES for name in names) != 1:
         return None
     if any(name in _SCENE for name in names[outputs[0] :]):
-        return None  # the output path belongs to another scene
+        return None  # A later option switches scenes, so the output path belongs to another scene.
     output = options[outputs[0]][1]
     (command,) = render_commands(own)
     if not command.frames or not _is_absolute(output):
@@ -560,7 +573,10 @@ def split_frame_request(before: Sequence[str], args: Sequence[str]) -> FrameRequ
 
 
 def _parse(args: Sequence[str]) -> list[tuple[str, ...]] | None:
-    """Return the options, each with its value; None if one is unknown or has an effect later."""
+    """Group arguments into options with their values; None if an open Blender cannot take one.
+
+    That is so for unknown options, and for scripts that may do more than set properties.
+    """
     options: list[tuple[str, ...]] = []
     words = iter(args)
     for word in words:
@@ -576,7 +592,7 @@ def _parse(args: Sequence[str]) -> list[tuple[str, ...]] | None:
 
 
 def _is_absolute(path: str) -> bool:
-    if path.startswith("//"):  # relative to the .blend
+    if path.startswith("//"):  # In Blender, "//" means relative to the .blend.
         return False
     return PurePosixPath(path).is_absolute() or PureWindowsPath(path).is_absolute()
 

@@ -1,4 +1,4 @@
-"""Run Blender for a task, alone or in the open one, and judge its result."""
+"""Run Blender for a task, as a one-off process or in the open Blender, and judge its result."""
 
 from __future__ import annotations
 
@@ -61,12 +61,13 @@ from flamenco_p2p.worker.commands.context import (
 from flamenco_p2p.worker.frames_at_once import FrameCost
 
 _KILL_SIGNALS: Final = (signal.SIGTERM, getattr(signal, "SIGKILL", signal.SIGTERM))
-_FIRST_CRASH_STATUS: Final = 0xC0000000  # of Windows
+_FIRST_CRASH_STATUS: Final = 0xC0000000  # On Windows, exit statuses from here on mean a crash.
 REPORT_OPEN_FILE: Final = ("--python-expr", f"print({lines.FILE_IS_OPEN!r}, flush=True)")
-"""Without this, the time of the file's handlers would count as Blender's start."""
+"""These arguments report the open file, or else its handlers' time would count as start-up."""
 _EARLIER_FRAME: Final = re.compile(lines.EARLIER_FRAME_BEGINS + r"(-?\d+)")
 _DENOISED: Final = re.compile(lines.DENOISED + r"(\d{1,8}\.\d+) s")
-# Phases without samples show only in the log, and older managers look nowhere else for progress.
+# Progress is also logged, as phases without samples show nowhere else, and older managers only
+# see progress in the log.
 _LOG_PROGRESS_EVERY_S: Final = 20.0
 
 
@@ -75,7 +76,7 @@ class OpenBlenderFailed(Failed):
 
 
 class CannotStayOpen(OpenBlenderFailed):
-    """Only a Blender that ends after its frames may succeed. It evaluates no earlier ones."""
+    """Only a one-off Blender, which evaluates no earlier frames, may still render these frames."""
 
 
 class _SavedUnasked(OpenBlenderFailed):
@@ -85,15 +86,15 @@ class _SavedUnasked(OpenBlenderFailed):
 @dataclass(eq=False)
 class BlenderRun:
     _context: CommandContext
-    _variables: Mapping[str, str]  # added to Blender's environment
-    _frames: int  # the run fails if Blender renders fewer
-    _patterns: Sequence[str]  # globs for their files
+    _variables: Mapping[str, str]  # These are added to Blender's environment.
+    _frames: int  # The run fails if Blender renders fewer frames than this.
+    _patterns: Sequence[str]  # These globs match the files of the frames.
     _blendfile: str
-    _shown_file: str  # how the metadata of frames should name it
-    _drawing_cards: int  # among which Blenders of this program can be spread
+    _shown_file: str  # The metadata of frames should name the .blend by this path.
+    _drawing_cards: int  # Blenders that draw can be spread among this many cards.
 
     def __post_init__(self) -> None:
-        self._numbers: Sequence[int] = ()  # of the frames, if they are known
+        self._numbers: Sequence[int] = ()  # These are the frame numbers, if they are known.
         need = self._context.device_need
         self._secondary = frozenset(need.secondary) - {*need.features}
         self._output = BlenderOutput(secondary=self._secondary)
@@ -101,19 +102,23 @@ class BlenderRun:
         self._program = ""
         self._is_rendering = False
         self._needs_frames_before = self._has_earlier_frames = self._is_evaluating = False
-        self._earlier_frame: int | None = None  # the one that is being evaluated, if known
+        # Blender is evaluating this earlier frame, if known.
+        self._earlier_frame: int | None = None
         self._times_preparation = False
         self._progress_logged_s = steady_s()
         self._reads = self._context.resident_blender.reads
         self._sources = FrameSources()
         self._staged = StagedFiles(self._context.staging_name, self._context.job_id)
-        self._asked: AskedFrames | None = None  # while an animation may be open
+        self._asked: AskedFrames | None = None  # This is only set while an animation may be open.
         self._origins: Origins | None = None
         self._may_be_check = True
         self._result_paths: ResultPaths | None = None
 
     async def prepare(self, *, makes_results: bool) -> None:
-        """`makes_results`: its files are for people, not for later tasks."""
+        """Read from the job's checkout what the run needs to check and rewrite its results.
+
+        `makes_results` says that the run's files are for people, not for later tasks.
+        """
 
         def read_checkout(folders: TaskFolders) -> None:
             self._may_be_check = Path(folders.checkout, COMPARED_FOLDER).is_dir()
@@ -143,11 +148,13 @@ class BlenderRun:
         request: RenderRequest,
         family: Sequence[str] = (),
     ) -> None:
-        """Render frames in the open Blender, or in a new one that stays open.
+        """Render frames in the open Blender, or in a new Blender that stays open.
 
-        `argv`: the equivalent command line, for the log. `server`: starts a Blender that waits for
-        requests; `without_file`: one that opens the file with the first request; empty: none can.
-        `family`: see `Setup`. Raises `CommandFailed`, and `OpenBlenderFailed`.
+        `argv` is the equivalent command line, for the log. `server` starts a Blender that waits for
+        requests. `without_file` starts one that opens the file with the first request, and is empty
+        if that is impossible. For `family`, see `Setup`.
+
+        Raises `CommandFailed` and `OpenBlenderFailed`.
         """
         context = self._context
         self._output, self._is_evaluating = BlenderOutput(secondary=self._secondary), False
@@ -178,7 +185,10 @@ class BlenderRun:
 
     @asynccontextmanager
     async def _letting_scene_go_after_failure(self) -> AsyncIterator[None]:
-        """Let no failure count while the scene is kept, as memory runs out in countless ways."""
+        """Turn any failure with a kept scene into a retry without keeping it.
+
+        A kept scene needs more memory, and a lack of memory shows in countless ways.
+        """
         try:
             yield
         except Failed as error:
@@ -201,7 +211,7 @@ class BlenderRun:
             try:
                 await self._check_result(status)
             except CommandFailed as error:
-                await resident.close()  # a later try needs a new one
+                await resident.close()  # A later try needs a new Blender.
                 if status == NO_REQUESTS_STATUS:
                     raise CannotStayOpen.like(error) from error
                 if was_started and not error.has(*output_parser.LACKS_SOMETHING):
@@ -211,7 +221,7 @@ class BlenderRun:
         context.raw_passes = self._sources.take_raw_passes()
 
     async def _request_batch(self, setup: Setup, request: RenderRequest) -> None:
-        """Render frames of which each counts by itself; no other Blender may continue them."""
+        """Render a batch, whose frames count one by one. A failed batch is not retried."""
         try:
             _, status = await self._request(setup, request)
         except CommandFailed as error:
@@ -221,7 +231,7 @@ class BlenderRun:
             raise OpenBlenderFailed(*why)
 
     async def _finish_frame(self, paths: Sequence[str]) -> None:
-        """End a frame of a batch; the next one begins as a task in an open Blender does."""
+        """Report a finished frame of a batch, and begin the next frame as if it were a new task."""
         if why := self._output.failure_reasons():
             raise CommandFailed(*why)
         if self._context.frame_finished is not None:
@@ -248,15 +258,15 @@ class BlenderRun:
 
     @asynccontextmanager
     async def _without_doubtful_frames(self) -> AsyncIterator[None]:
-        """If the run fails, move its frames aside that were not reported as saved before that.
+        """If the run fails, move aside the new frames that were not reported as properly saved.
 
-        A Blender that is being ended may still save one.
+        The folder is searched for them, as a Blender that is being ended may still save a frame.
         """
         before, results = await drives.wait(self._blendfile, self._present_files)
         try:
             yield
         except Failed as error:
-            if isinstance(error, _SavedUnasked):  # its files would be delivered with the others
+            if isinstance(error, _SavedUnasked):  # Unrequested frames must not be delivered.
                 await drives.wait(self._blendfile, self._delete_results_besides, results)
             output = self._output
             frames, _ = await drives.wait(self._blendfile, self._present_files)
@@ -283,7 +293,7 @@ class BlenderRun:
             Path(path).unlink(missing_ok=True)
 
     async def _request(self, setup: Setup, request: RenderRequest) -> tuple[bool, int]:
-        """Return whether Blender was running before, and the exit status for these frames."""
+        """Render a request; return whether Blender was running before, and the exit status."""
         context, resident = self._context, self._context.resident_blender
         context.repeat_steps()
         self._sources = FrameSources(setup.file)
@@ -326,11 +336,11 @@ class BlenderRun:
         return was_started, status
 
     def _with_all_cards(self, cost: FrameCost | None) -> FrameCost | None:
-        """A Blender that draws knows only its own card."""
+        """Put the machine's number of cards into a cost, as a drawing Blender sees only its own."""
         return cost._replace(cards=self._drawing_cards) if cost and cost.draws else cost
 
     async def _enter_safe_mode(self) -> None:
-        if self._keeps_scene:  # letting that go is tried first
+        if self._keeps_scene:  # The job first gets another try without the kept scene.
             return
         self._context.programs.in_safe_mode.add(self._context.job_id)
         await self._context.log(
@@ -339,7 +349,10 @@ class BlenderRun:
         )
 
     def _check_key_pass(self) -> None:
-        """Raise `OpenBlenderFailed` if a key pass has not ended. This machine then makes none."""
+        """Raise `OpenBlenderFailed` if Blender has ended or hung while it made frame keys.
+
+        This machine then makes no more keys for this round of the job.
+        """
         if self._sources.is_making_keys and (order := self._context.hold_order):
             self._context.programs.without_keys.add(order.round)
             raise OpenBlenderFailed("It ended while it looked for held frames.")
@@ -349,7 +362,7 @@ class BlenderRun:
         self._context.stopwatch.begin_opening("starting")
 
     async def _skip_opening(self) -> None:
-        """Begin where a Blender is that has the file open."""
+        """Begin a frame in a Blender that has the file open, and repeat the file's warnings."""
         await self._context.log("Blender has this file open, so it begins to render at once.")
         self._output = BlenderOutput(file_read=True, secondary=self._secondary)
         self._is_rendering = True
@@ -369,7 +382,7 @@ class BlenderRun:
         if line.startswith(lines.FRAME_FINISHED):
             await self._finish_frame(json.loads(line.removeprefix(lines.FRAME_FINISHED)))
             return
-        with suppress(msgspec.DecodeError):  # a script of the file may print anything
+        with suppress(msgspec.DecodeError):  # A script of the file may print anything.
             if await self._take_facts(line):
                 return
         if line.startswith(lines.RANGE_PICTURE):
@@ -413,7 +426,10 @@ class BlenderRun:
         await self._context.remark_on_backups(backups)
 
     async def _take_facts(self, line: str) -> bool:
-        """Return whether a line tells of a shortcut, a check or a jump. Raises `DecodeError`."""
+        """Take in a line about holds, checks, a kept scene or skipped-over frames.
+
+        Returns whether it was such a line. Raises `DecodeError`.
+        """
         if line.startswith(lines.HOLDS) and self._context.hold_order:
             facts = line.removeprefix(lines.HOLDS)
             self._context.holds += msgspec.json.decode(facts, type=HoldReport)
@@ -493,7 +509,7 @@ class BlenderRun:
             await self._handle_issue(parsed.issue)
 
     def _note_use(self, line: str) -> None:
-        """Note what Blender uses, so that it can try without that after a failure."""
+        """Note which features Blender uses, so that a retry after a failure can do without them."""
         context = self._context
         context.denoises_on_card |= line == lines.DENOISES_ON_CARD
         context.draws |= line == lines.DRAWS
@@ -513,7 +529,7 @@ class BlenderRun:
         await self._remark(issue.notice)
 
     async def _remark(self, remark: Notice) -> None:
-        """Tell people of a warning; of several of the same kind, the others are only logged."""
+        """Tell people of a warning. Further warnings of the same kind are only logged."""
         kind = remark.code, remark.values.get("what")
         if kind in self._remarked:
             await self._context.log(f"note: {remark}")
@@ -580,7 +596,10 @@ class BlenderRun:
         await self._report_reads()
 
     async def _check_kept_frames(self) -> None:
-        """A frame that is rendered again may have other overrides, so it is no check."""
+        """Compare the saved frames with an earlier version's, if the job has brought these.
+
+        A re-rendered frame is not compared, as the job's overrides may have changed meanwhile.
+        """
         context = self._context
         if context.is_repeated or not self._may_be_check:
             return
@@ -590,13 +609,16 @@ class BlenderRun:
             await self._report_failed_check(failure_notice(()))
 
     async def _report_failed_check(self, remark: Notice) -> None:
-        """Make the job render all frames without shortcuts, as each may rest on the others."""
+        """Report a failed check, after which the job renders all frames without shortcuts.
+
+        All kinds of reuse are stopped, as each of them may rest on the others.
+        """
         await self._remark(remark)
         if self._context.hold_order or self._context.scene_order:
             self._context.holds += HoldReport(finding=HoldFinding.DIFFERS)
 
     async def _report_reads(self, of_frame: Sequence[str] = ()) -> None:
-        if self._reads.found:  # most scenes have none
+        if self._reads.found:  # Most scenes read no files, and can skip the thread.
             folders = self._context.folders
             self._context.reads = await drives.wait(self._blendfile, self._reads.for_farm, folders)
         found = await self._remarks_on_reads()
@@ -615,14 +637,15 @@ class BlenderRun:
     async def _name_artists_file(self) -> None:
         opened, shown, folders = self._blendfile, self._shown_file, self._context.folders
         if shown and folders is not None and self._output.saved:
+            # The files of a batch need no flush, as a batch is never resumed after a crash.
             await asyncio.to_thread(
                 name_artists_file, self._output.saved, outputs=folders.outputs, opened=opened,
-                shown=shown, flushes=self._context.frame_finished is None,  # batches never resume
+                shown=shown, flushes=self._context.frame_finished is None,
             )  # fmt: skip
 
 
 async def _absolute(path: str) -> str:
-    """Return an absolute path. Blender runs in this program's folder."""
+    """Make a path from Blender's output absolute. Blender has this process's working folder."""
     if PurePath(path).is_absolute():
         return str(PurePath(path))
     return str(await asyncio.to_thread(Path(path).absolute))

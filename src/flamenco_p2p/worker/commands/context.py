@@ -54,7 +54,10 @@ _Result = TypeVar("_Result")
 
 
 class Failed(Exception):
-    """All that was noticed about a failure. `values`: of the whole; see `farm/notices/errors`."""
+    """A failure, with all the notices that explain it in `parts`.
+
+    `values` are facts about the whole failure, such as the exit code; see `farm/notices/errors`.
+    """
 
     def __init__(self, *parts: Notice | str, **values: Value) -> None:
         self.parts = [said(one) if isinstance(one, str) else one for one in parts]
@@ -76,33 +79,33 @@ class CommandFailed(Failed):
 
 
 class TaskSetup(Struct, frozen=True, kw_only=True):
-    """What all contexts of a task share."""
+    """The programs, devices and orders of a task, from which each `CommandContext` is made."""
 
     programs: Programs
     slot: Slot
-    card: int | None  # the slot's, when the task began
+    card: int | None  # This is the card that the slot had when the task began.
     shared_card: SharedCard
-    required_blender: BlenderRequirement | None  # None: unknown
+    required_blender: BlenderRequirement | None  # None if the farm does not know the version.
     device_need: DeviceNeed
-    oom_score_adjust: int | None  # see `capacity.with_oom_score`
-    measured: Callable[[FrameCost | None], None]  # takes what a frame has cost; None: unknown
+    oom_score_adjust: int | None  # See `capacity.with_oom_score`.
+    measured: Callable[[FrameCost | None], None]  # This is called with each frame's cost, if known.
     hold_order: HoldOrder | None = None
     pass_order: PassOrder | None = None
     scene_order: SceneOrder | None = None
     file_provider: TaskFileProvider | None = None
-    is_repeated: bool = False  # the farm may show pictures of earlier results
+    is_repeated: bool = False  # True if the task was requeued, so the farm may show old previews.
     job_id: str = ""
     task_id: str = ""
 
 
 class CommandContext:
-    """The running task, for its commands. Paths are absolute.
+    """Gives commands the state of their task, and takes their reports. Paths are absolute.
 
-    This class ignores all that commands report. A subclass takes what it needs.
+    This base class ignores all reports. A subclass overrides the methods that it needs.
     """
 
     folders: TaskFolders | None = None
-    """The job's own folders if the farm copies its files. It may use no other folders."""
+    """The job's own folders if the farm copies its files. Commands may then use no others."""
     known_outputs: frozenset[str] = frozenset()
     """Files that an earlier attempt of this task has saved and checked."""
     stale_outputs: frozenset[str] = frozenset()
@@ -110,36 +113,39 @@ class CommandContext:
     from_scratch = False
     """Whether all existing frames of this task are outdated."""
     is_undivided = False
-    """Set by commands: the task has slices of an image that Blender renders in one piece."""
+    """Commands set this if the task has slices of an image that Blender cannot divide."""
     denoises_on_card = False
-    """Set by commands: a Blender of this task has used the graphics card for that."""
+    """Commands set this if a Blender of this task has denoised on the graphics card."""
     draws = False
-    """Set by commands: a Blender of this task has needed OpenGL, Vulkan or Metal."""
+    """Commands set this if a Blender of this task has needed OpenGL, Vulkan or Metal."""
     reads: Sequence[Read] = ()
-    """Set by commands: what scripts have looked for."""
+    """Commands set this to the files that scripts have looked for."""
     keys: Sequence[RecordedKey] = ()
-    """Set by commands: the known keys of the frames; in a batch, that of the finished frame."""
+    """Commands set this to the known keys of the frames; in a batch, of the last finished frame."""
     raw_passes = PassReport()
-    """Set by commands: those of the frames; in a batch, those of the finished frame."""
+    """Commands set this to the frames' raw passes; in a batch, of the last finished frame."""
     kept_scene: SceneReport | None = None
-    """Set by commands: Cycles keeps the scene; in a batch, for the finished frame."""
+    """Commands set this if Cycles keeps the scene; in a batch, for the last finished frame."""
     opened: Sequence[OpenedFile] = ()
-    """Set by commands: the shared files from which the frames were made."""
+    """Commands set this to the shared files from which the frames were made."""
     frame_finished: Callable[[Sequence[str]], None] | None = None
-    """In a batch: takes the files of each frame, below the output folder; else None."""
+    """In a batch, this is called with each frame's files, relative to the output folder.
+
+    Outside of batches, it is None.
+    """
 
     def __init__(self, setup: TaskSetup, stopwatch: TaskStopwatch) -> None:
         self.programs, self.required_blender = setup.programs, setup.required_blender
         self.device_need, self.card = setup.device_need, setup.card
         self.oom_score_adjust, self.measured = setup.oom_score_adjust, setup.measured
-        self.costs: BlenderCosts | None = None  # of the open Blender, after these frames
+        self.costs: BlenderCosts | None = None  # The open Blender reports these after its frames.
         self.resident_blender, self.shared_card = setup.slot.resident_blender, setup.shared_card
-        self.on_start, self.on_end = setup.slot.add, setup.slot.remove  # with a process id
+        self.on_start, self.on_end = setup.slot.add, setup.slot.remove
         self.stopwatch, self.job_id = stopwatch, setup.job_id
         self.hold_order, self.is_repeated = setup.hold_order, setup.is_repeated
         self.pass_order, self.file_provider = setup.pass_order, setup.file_provider
         self.scene_order = setup.scene_order
-        self.holds = HoldReport()  # commands add to it
+        self.holds = HoldReport()  # Commands add their reports to this.
         self._has_backups = False
         self._staging_name = new_staging_name(setup.task_id)
         task = parse_task_id(setup.task_id)
@@ -151,7 +157,7 @@ class CommandContext:
         return self._staging_name if self.folders is None else ""
 
     async def remark_on_backups(self, backups: Sequence[str | Path]) -> None:
-        """Tell people of the first file that has made room for a result, and log the others."""
+        """Tell people of the first file that was set aside for a result, and log the others."""
         for backup in backups:
             remark = Notice(remarks.SET_ASIDE, {"path": str(backup)})
             await (self.log(f"note: {remark}") if self._has_backups else self.remark(remark))
@@ -176,20 +182,23 @@ class CommandContext:
         """Report a file that a program has written."""
 
     async def preview(self, path: str, frame: str) -> None:
-        """Show a picture of a frame that other programs cannot read, and delete it then.
+        """Show Blender's preview of a frame whose format only Blender reads; then delete it.
 
-        The picture may be gone as soon as its program ends.
+        The preview's file may be gone as soon as its program ends.
         """
 
     async def show_range(self, path: str, shown: ShownRange) -> None:
-        """Add the picture of a range to that of its image, and delete it then."""
+        """Add the picture of a rendered range to the preview of its image; then delete the file."""
 
     def skipped(self, path: str) -> None:
         """Report a file of the task that existed already and that a program left unchanged."""
 
 
 class Parameters:
-    """A command's parameters, with Flamenco's rules and error texts, raised in reading order."""
+    """Reads a command's parameters, with Flamenco's rules and error texts.
+
+    An invalid parameter raises `CommandFailed` when it is read.
+    """
 
     def __init__(self, command: str, values: Mapping[str, Any]) -> None:
         self.command = command
@@ -296,8 +305,8 @@ async def run_logged(
     """Run `argv` and log its output; return its exit status as `process.run` does.
 
     `on_output` gets each line before it is logged; if it raises, the program is ended. `on_begin`
-    is called once the programs of the task before have ended. `variables`: additional environment
-    variables. Raises `CommandFailed` if the program cannot be started.
+    is called once the previous task's programs have ended. `variables` are added to the
+    environment. Raises `CommandFailed` if the program cannot be started.
     """
     pid = 0
 
@@ -317,7 +326,8 @@ async def run_logged(
     await log_command_line(argv, context)
     started = await start_arguments(argv, context)
     async with context.resident_blender.lock:
-        await context.resident_blender.close()  # this program may need the memory
+        # The new program may need the open Blender's memory.
+        await context.resident_blender.close()
         on_begin()
         try:
             return await process.run(
@@ -343,14 +353,14 @@ async def with_task_rights(
     argv: Sequence[str], programs_begin: Sequence[str], oom_score_adjust: int | None
 ) -> Sequence[str]:
     limited = capacity.with_oom_score((*programs_begin, *argv), oom_score_adjust)
-    # A program that does not exist is started as it is, for a clear error.
+    # A program that does not exist is started without wrappers, so that the error names it.
     if len(limited) == len(argv) or await asyncio.to_thread(shutil.which, argv[0]) is None:
         return argv
     return limited
 
 
 def exit_code(status: int) -> int:
-    """Return it as Flamenco does: every signal is -1."""
+    """Return an exit status as Flamenco reports it: death by any signal is -1."""
     return max(status, -1)
 
 
@@ -365,9 +375,9 @@ async def run_best_blender(
 ) -> _Result:
     """Call `run` with the command for the Blender that `exe` names, and return its result.
 
-    If the best Blender fails because it lacks something, this machine's next one takes its place,
-    also for later tasks with the same file. `renders`: all machines must use the same version, if
-    the farm has chosen one. Raises `CommandFailed`.
+    If the best Blender fails because it lacks something, this machine's next best takes its place,
+    also for later tasks with the same file. Unless the command `renders` frames, a newer version
+    than the job's is allowed. Raises `CommandFailed`.
     """
     if exe not in BEST_BLENDER:
         return await run((await asyncio.to_thread(context.programs.named_blender, exe),))
@@ -381,7 +391,7 @@ async def run_best_blender(
         programs = context.programs.without(unsuitable)
         blender = best_blender(programs, requirement, need)
         if missing := [one for one in blender.lacking_for(need) if one not in OVERRIDABLE]:
-            raise CommandFailed(*map(lacking, missing))  # its frames would be wrong
+            raise CommandFailed(*map(lacking, missing))  # This Blender would render wrong frames.
         try:
             return await run(blender.argv)
         except CommandFailed as error:
@@ -411,5 +421,5 @@ def _requirement_of_file(blendfile: str) -> BlenderRequirement | None:
     try:
         version = read_blender_version(Path(blendfile)) if blendfile else None
     except (OSError, ValueError):
-        return None  # Blender will report the error
+        return None  # Blender will report the error when it opens the file.
     return None if version is None else BlenderRequirement(version, newer_allowed=True)

@@ -51,10 +51,10 @@ from flamenco_p2p.worker.programs import NO_FFMPEG
 _DEFAULT_NAMES: Final = ("ffmpeg", "ffmpeg.exe")
 _NEEDS_BLENDER: Final = frozenset((".exr", ".hdr", ".dpx", ".cin"))
 _WITH_SOUND: Final = ("-map", "0:v:0", "-map", "1:a:0", "-c:a", "aac", "-b:a", "192k")
-_MAX_OUTPUT_CHARACTERS: Final = 200  # characters of FFmpeg's last line
+_MAX_OUTPUT_CHARACTERS: Final = 200  # An error quotes this much of FFmpeg's last line.
 _HEADER_BYTES: Final = 1 << 16
 _UNFINISHED: Final = ("Error writing trailer", "Error closing file")
-"""After these, as on a full disk, FFmpeg 5 ends as if it had succeeded."""
+"""After these messages, as on a full disk, FFmpeg 5 still ends as if it had succeeded."""
 
 _PICTURES: Final = (
     *(".png", ".jpg", ".jpeg", ".tif", ".tiff", ".webp", ".bmp", ".tga", ".jp2", ".j2c"),
@@ -76,7 +76,7 @@ class Frame(NamedTuple):
 
 class VideoFrames(NamedTuple):
     found: list[Frame]
-    missing: str = ""  # such as "3,7-9"
+    missing: str = ""  # These are the missing frames, written like "3,7-9".
 
 
 class RenderSource(NamedTuple):
@@ -91,8 +91,8 @@ class RenderSource(NamedTuple):
 async def frames_to_video(values: Mapping[str, Any], context: CommandContext) -> None:
     """Make a video of a job's frames.
 
-    The task succeeds without a preview, and without a final video that was requested afterwards:
-    the job has its frames.
+    If a preview video fails, or a final video that was requested afterwards, the task only gets a
+    remark. The job has its frames, so it should not fail.
     """
     video = _Video(Parameters("frames-to-video", values), context)
     is_final = values.get(worker_commands.IS_FINAL_PARAMETER) is True
@@ -151,7 +151,7 @@ class _Video:
                 await self._run(argv, output)
 
     async def make_final(self) -> None:
-        """Make the video in Blender, which knows the scene's settings, and only of all frames."""
+        """Make the final video of all frames in Blender, which knows the scene's settings."""
         folders = self._context.folders
         frames = await self._all_frames(folders.lost if folders else ())
         async with (
@@ -171,7 +171,10 @@ class _Video:
             await self._context.remark(Notice(remarks.RETOUCHES_UNKNOWN))
 
     async def _all_frames(self, lost: Sequence[str]) -> list[Frame]:
-        """`lost`: results that no machine has. Raises `CommandFailed` if a frame is missing."""
+        """Return all frames of the video. Raises `CommandFailed` if a frame is missing.
+
+        `lost` are the paths of the results that no connected machine has.
+        """
         name = Path(self._pattern).name
         lost_files = (Path(one) for one in lost if fnmatch.fnmatch(Path(one).name, name))
         if lost_frames := _select_rendered(lost_files, self._rendered).found:
@@ -248,7 +251,7 @@ class _Video:
     def _program(self) -> tuple[str | None, list[str]]:
         """Return the FFmpeg to use, and arguments that it supports.
 
-        None: there is no FFmpeg, so use Blender, which contains one.
+        If there is no FFmpeg, the program is None, and Blender must encode the video.
         """
         if self._exe not in _DEFAULT_NAMES:
             return self._exe, self._args
@@ -309,10 +312,13 @@ class _Video:
 
 @asynccontextmanager
 async def _temporary_folder(context: CommandContext) -> AsyncIterator[Path]:
-    """Prefer the disk with the frames, which has space for pictures. Raises `CommandFailed`."""
+    """Yield a temporary folder, if possible on the disk of the frames, which has room for pictures.
+
+    Raises `CommandFailed`.
+    """
     place = None if context.folders is None else Path(context.folders.outputs).parent
     if place is not None and "%" in str(place):
-        place = None  # FFmpeg would not find the files
+        place = None  # FFmpeg would read "%" as a number pattern, and not find the files.
     try:
         async with temporary_folder(place) as folder:
             yield folder
@@ -332,14 +338,14 @@ def _needs_blender(frames: Sequence[Frame]) -> bool:
 
 
 def _start_of(frame: Frame) -> bytes:
-    with suppress(OSError), Path(frame.path).open("rb") as file:  # FFmpeg reports it
+    with suppress(OSError), Path(frame.path).open("rb") as file:  # FFmpeg will report a read error.
         return file.read(_HEADER_BYTES)
     return b""
 
 
 def _delete_partial_video(path: str, before: tuple[int, ...]) -> None:
     if file_identity(path) != before and Path(path).is_file():
-        with suppress(OSError):  # people need FFmpeg's error, not this one
+        with suppress(OSError):  # People need FFmpeg's error, not a failure to delete.
             disk.delete_file(path)
 
 
@@ -348,7 +354,7 @@ def _write_list(path: Path, frames: Sequence[Frame], folder: Path) -> None:
     lines = ["ffconcat version 1.0\n"]
     for place, frame in enumerate(frames, start=1):
         file = Path(frame.path).absolute()
-        if "%" in str(file):  # `%03d` in a name would stand for numbers
+        if "%" in str(file):  # FFmpeg would read `%03d` in a name as a number pattern.
             original, file = file, folder / f"{place:08}{file.suffix}"
             if not disk.link(original, file):
                 shutil.copyfile(original, file)
@@ -360,14 +366,16 @@ def _write_list(path: Path, frames: Sequence[Frame], folder: Path) -> None:
 def find_frames(pattern: str, rendered: Sequence[tuple[str, str]] = ()) -> VideoFrames:
     """Return the frames for a pattern such as `/shot/*.png`, in order. Blocks. Raises `OSError`.
 
-    `rendered`: Blender's output paths, each with the frames that were rendered to it; other files
-    are ignored then. Brackets in folders are literal. The first view represents a stereo frame.
+    `rendered` has Blender's output paths, each with the frames that were rendered to it. If it is
+    given, other files are ignored. Brackets in folders are literal. The first view represents a
+    stereo frame.
     """
     matching = _matching(pattern)
     folder = _normalized_folder(pattern)
     in_folder = [one for one in rendered if _normalized_folder(one[0]) == folder]
     frames = _select_rendered(matching, in_folder or rendered)
-    if not frames.found and in_folder:  # saved in another format than the job type expects
+    # The frames may have another format than the job type expects.
+    if not frames.found and in_folder:
         files = _matching(str(Path(pattern).with_name("*")))
         images = [path for path in files if path.suffix.lower() in _PICTURES]
         frames = _select_rendered(images, in_folder)
@@ -380,9 +388,10 @@ def find_frames(pattern: str, rendered: Sequence[tuple[str, str]] = ()) -> Video
 def with_renamed_frames(
     frames: VideoFrames, pattern: str, rendered: Sequence[tuple[str, str]], outputs: str
 ) -> VideoFrames:
-    """Add the frames that scripts or templates have named, if there is no doubt. Blocks.
+    """Add missing frames that scripts or templates have saved under other names. Blocks.
 
-    `outputs`: a folder with nothing but the job's results.
+    A frame is only added if exactly one file has its number. `outputs` must be a folder with
+    nothing but the job's results.
     """
     wanted = {number for _, numbers in rendered for number in parse_frames(numbers)}
     found = {frame.number or 0: frame for frame in frames.found}
@@ -401,9 +410,9 @@ def with_renamed_frames(
 
 
 def with_skipped_frames(frames: VideoFrames, output: str, numbers: str) -> VideoFrames:
-    """Add the frames that existed before their job. Blocks. Raises `OSError`.
+    """Add the frames that the job has skipped because they existed. Blocks. Raises `OSError`.
 
-    `output`: their path, as for Blender. Empty files are placeholders.
+    `output` is their path with `#` for the number. Empty files are placeholders, and are ignored.
     """
     if not frames.found:
         return frames
@@ -442,11 +451,12 @@ def _expand_braces(pattern: str) -> list[str]:
 
 
 def _select_rendered(found: Iterable[Path], rendered: Sequence[tuple[str, str]]) -> VideoFrames:
-    """Return those of the found files that show a rendered frame."""
+    """Pick the file for each rendered frame from the `found` files, and list the missing frames."""
     by_stem: dict[str, str] = {}
     for path in sorted(found, key=_preference):
         by_stem.setdefault(path.stem, str(path))
-        if path.suffix.lower() not in _PICTURES:  # without Blender's File Extensions
+        # With File Extensions off, a dot is part of the name.
+        if path.suffix.lower() not in _PICTURES:
             by_stem.setdefault(path.name, str(path))
     frames: dict[int, str] = {}
     missing: set[int] = set()
@@ -495,8 +505,8 @@ def _number(name: str) -> int | None:
 def sound_runs(frames: Sequence[int]) -> list[tuple[int, int]]:
     """Return the runs of frames whose sound the video gets, as pairs of first frame and length.
 
-    If only every third frame was rendered, for example, the sound would be only clicks. Then it
-    continues from the first frame, as in Blender's own videos.
+    If only every third frame was rendered, for example, the sound would be only clicks. It then
+    plays without cuts from the first frame on, as in Blender's own videos.
     """
     runs = []
     for _, some in groupby(enumerate(frames), lambda pair: pair[1] - pair[0]):
@@ -512,12 +522,13 @@ async def run_in_blender(
 ) -> list[str]:
     """Make the requested files in Blender; return the paths of the videos, one for each view.
 
-    `temp`: a folder for this call only. Raises `CommandFailed`.
+    `temp` is a folder for this call only. Raises `CommandFailed`.
     """
     request_file = temp / "request.json"
     await asyncio.to_thread(request_file.write_bytes, msgspec.json.encode(request))
     need = DeviceNeed(features=(VIDEOS,) if request.video else ())
-    # Other frames have the artist's colours already, and Blender's own configuration keeps them.
+    # Only frames that Blender converts need the artist's colour configuration. Other frames have
+    # their colours already, and Blender's own configuration leaves them unchanged.
     _, colours = await asyncio.to_thread(
         artist_profile, context.folders if request.pictures else None
     )
@@ -550,7 +561,7 @@ async def run_in_blender(
 
 
 async def tag_colours(video: str, ffmpeg: str, temp: Path, context: CommandContext) -> None:
-    """Write the meaning of its colours into a video, if Blender did not.
+    """Tag a video with its colour space, if Blender did not.
 
     Older Blenders convert colours as for old television sets; in HD videos, players expect others.
     """

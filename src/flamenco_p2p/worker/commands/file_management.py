@@ -119,7 +119,7 @@ async def _log_and_move(source: Path, target: Path, context: CommandContext) -> 
 
 
 def _dated_name(path: Path) -> Path:
-    """Return a free name for the file at `path`: its own with the local time of its last change."""
+    """Return a free name for the file at `path`, by adding the local time of its last change."""
     rounded = int(path.lstat().st_mtime + 0.5)
     when = datetime.fromtimestamp(rounded, UTC).astimezone()
     dated = path.with_name(f"{path.name}-{when:%Y-%m-%d_%H%M%S}")
@@ -127,7 +127,7 @@ def _dated_name(path: Path) -> Path:
 
 
 def _numbered(path: Path) -> Path:
-    """Return `path` with a number that is one higher than the highest existing one."""
+    """Return `path` with a number appended that is higher than that of any existing sibling."""
     suffix = re.compile(rf"{re.escape(path.name)}-([0-9]+)")
     names = os.listdir(path.parent)  # noqa: PTH208 - only the names are needed
     numbers = [int(match[1]) for name in names if (match := suffix.fullmatch(name))]
@@ -142,8 +142,8 @@ def _move(source: Path, target: Path) -> None:
             raise
     else:
         return
-    # Another disk, or one that cannot rename: copy under a temporary name, rename the complete
-    # copy, then remove the original.
+    # The target is on another disk, or the disk cannot rename. So copy under a temporary name,
+    # rename the complete copy, and then remove the original.
     temporary = _temporary_name(target)
     try:
         if source.is_dir() and not source.is_symlink():
@@ -155,7 +155,7 @@ def _move(source: Path, target: Path) -> None:
     except BaseException:
         _remove(temporary)
         raise
-    # No failure: another attempt would replace the complete copy by the rest of the original.
+    # Errors are ignored: a retry would replace the complete copy by what is left of the original.
     with suppress(OSError):
         _remove(source)
 
@@ -185,14 +185,15 @@ def _copy_with_times(source: str, target: str) -> str:
         Path(target).symlink_to(os.readlink(source))  # noqa: PTH115 - kept literally
     else:
         _copy_content(Path(source), Path(target))
-        with suppress(OSError):  # not every disk supports all of this
+        with suppress(OSError):  # Not every disk supports times and permissions.
             shutil.copystat(source, target)
     return target
 
 
 def _remove(path: Path) -> None:
     if path.is_dir() and not path.is_symlink():
-        delete_tree(path, ignore_errors=True, has_other_record=True)  # the job's command
+        # The folder needs no mark of the program, as the job's command has asked for its move.
+        delete_tree(path, ignore_errors=True, has_other_record=True)
     elif os.path.lexists(path):
         delete_file(path)
 

@@ -1,4 +1,4 @@
-"""Put videos in their places: whole or not at all, and never over a file of people."""
+"""Put videos in their places: whole or not at all, and never over a person's own file."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed
 async def saving_video(
     planned: str, frames: Iterable[str], context: CommandContext
 ) -> AsyncIterator[str]:
-    """Yield where to save a video; then put all files beside that path in place.
+    """Yield the path at which to save a video; then move all files of that folder into place.
 
     In a shared folder, record the state of the `frames` that it is made from. Raises
     `CommandFailed`.
     """
-    if not context.staging_name:  # only this task has the folder
+    if not context.staging_name:  # The output folder is this task's own, so no staging is needed.
         yield planned
         return
     target = Path(planned)
@@ -63,17 +63,20 @@ def copy_final_video(made: str, planned: str) -> None:
 
 
 def states_of(frames: Iterable[str], folder: Path) -> dict[str, str]:
-    """Return the states of files by their paths from a folder. Blocks."""
+    """Map the paths of frames, relative to `folder`, to their present states. Blocks."""
     states = {}
     for frame in drives.each(frames):
-        with suppress(ValueError):  # it is on another drive
+        with suppress(ValueError):  # A frame on another drive has no relative path.
             if version := version_of(frame, follow_link=True):
                 states[Path(os.path.relpath(frame, folder)).as_posix()] = version.state
     return states
 
 
 def put_videos_in_place(staging: Path, frames: Mapping[str, str]) -> list[Path]:
-    """Return the backups of files that have made room. `frames`: see `states_of`. Blocks."""
+    """Move staged videos into place, and record the `frames` that they were made from. Blocks.
+
+    `frames` comes from `states_of`. Returns the new paths of the files that were set aside.
+    """
     folder, names = staging.parent.parent, [file.name for file in staging.iterdir()]
     for name in drives.each(names):
         disk.flush(staging / name)

@@ -1,1 +1,1 @@
-"""What a worker does for each of its tasks."""
+"""Run a worker's tasks: get their files, execute their commands, and report their results."""

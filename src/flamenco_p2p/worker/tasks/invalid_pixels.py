@@ -1,7 +1,7 @@
-"""Counts the pixels of an OpenEXR frame that are no numbers: failing graphics cards leave them.
+"""Count the NaN pixels of an OpenEXR frame, which failing graphics cards leave behind.
 
-The library reads in a process of its own: there, a damaged file harms nothing, and the node goes
-on meanwhile.
+The OpenEXR library runs in a process of its own. So a damaged file cannot crash the node, and the
+node is not blocked meanwhile.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ from typing import Final
 log = logging.getLogger(__name__)
 
 _LIMIT_S: Final = 60.0
-_ROWS: Final = 64  # read at once; large frames need much memory
+_ROWS: Final = 64  # Only this many rows are read at once, as large frames need much memory.
 _HALF, _FLOAT = 1, 2
 
 
 def invalid_share(frame: Path) -> float:
-    """Return the share of pixels that are no numbers; 0 if that is unknown. Blocks."""
+    """Return the share of a frame's pixels that are NaN; 0 if that is unknown. Blocks."""
     if frame.suffix.lower() != ".exr" or find_spec("OpenEXR") is None:
         return 0.0
     try:

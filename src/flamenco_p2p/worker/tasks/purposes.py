@@ -1,4 +1,4 @@
-"""What a worker does with a task, other than simply running its commands."""
+"""The special kinds of work that a task can be: a batch, a range of an image, or a comparison."""
 
 from __future__ import annotations
 
@@ -47,15 +47,19 @@ log = logging.getLogger(__name__)
 LAST_FRAME_S: Final = 1.0
 """How long a batch that ends early waits for its present frame."""
 
-_MOST_REMARKS: Final = (
-    16 * 1024
-)  # characters; one report has them four times, and must fit a request
+# The limit is in characters. A report contains the remarks four times, and must fit into a request.
+_MOST_REMARKS: Final = 16 * 1024
 
-_BETWEEN_FRAMES_S: Final = 0.03  # at least; very short frames gain less
+# At least this overhead is added to each compared frame, so very short frames promise less gain.
+_BETWEEN_FRAMES_S: Final = 0.03
 
 
 class _Frame(Struct):
-    """A frame of the batch. `task`: None for the first one. `picture`: see `FramePicture`."""
+    """The results of one frame of a batch.
+
+    `task` is None for the first frame. `picture` is a temporary preview with the share of NaN
+    pixels; see `FramePicture`.
+    """
 
     task: BatchTask | None
     stopwatch: TaskStopwatch = field(default_factory=TaskStopwatch)
@@ -155,14 +159,15 @@ class Batch(Purpose, CommandContext):
         await self._reports.completed(
             first.result(peak_bytes), batch=batch, reads=self.reads, costs=costs
         )
-        await self.run.previews.until_read()  # the files are deleted next
+        # The previews must be read before the files are deleted.
+        await self.run.previews.until_read()
 
     async def release(self) -> None:
         await super().release()
         await self._files.release()
 
     def end_early(self) -> bool:
-        """Ask Blender to stop. If it were killed, a frame that it has just saved would be lost."""
+        """Ask Blender to stop after its frame. Killing it could lose a frame that is just saved."""
         if self._is_rendering and not self.is_ending and not self._limit.expired():
             self.is_ending = True
             self._limit.reschedule(asyncio.get_running_loop().time() + LAST_FRAME_S)
@@ -176,7 +181,7 @@ class Batch(Purpose, CommandContext):
         self._reports.log_of = task
 
     def _finish_frame(self, paths: Sequence[str]) -> None:
-        """Keep the present frame. Raises `CommandFailed`."""
+        """Record the present frame as finished, and begin the next. Raises `CommandFailed`."""
         if not paths or sum(len(one.paths) for one in self._finished) + len(paths) > MAX_AT_ONCE:
             raise CommandFailed(f"It has made {len(paths)} files.")
         if sum(len(str(each)) for one in self._finished for each in one.remarks) > _MOST_REMARKS:
@@ -184,7 +189,8 @@ class Batch(Purpose, CommandContext):
         self._present.paths = [task_files.real_names(path) for path in paths]
         self._present.holds, self.holds = self.holds, HoldReport()
         self._present.kept_scene, self.kept_scene = self.kept_scene, None
-        for frame in self._finished if self._present.holds.found else ():  # one list is enough
+        # Only the newest list of the job's holds is reported, so earlier frames drop theirs.
+        for frame in self._finished if self._present.holds.found else ():
             frame.holds = frame.holds.without_frames()
         self._present.keys, self._present.raw_passes = self.keys, self.raw_passes
         self._finished.append(self._present)
@@ -193,10 +199,11 @@ class Batch(Purpose, CommandContext):
         if self._is_rendering and not self.is_ending and not self._limit.expired():
             self._limit.reschedule(asyncio.get_running_loop().time() + LONG_FRAME_S)
 
-    # --- for the command
+    # --- Methods that the command calls.
 
     async def log(self, line: str) -> None:
-        if len(self._finished) <= len(self._task.batch):  # else there is none
+        # After the last frame, no task's log is open.
+        if len(self._finished) <= len(self._task.batch):
             await self._reports.log(task_files.real_names(line))
 
     async def remark(self, remark: Notice) -> None:
@@ -205,7 +212,7 @@ class Batch(Purpose, CommandContext):
         await self.log(f"note: {remark}")
 
     def frame_progress(self, progress: FrameProgress) -> None:
-        """Report how far the first frame is. Only that one may take long."""
+        """Report the progress of the batch's first frame, the only one that may take long."""
         if not self._finished:
             self._reports.frame_progress(progress)
 
@@ -213,8 +220,8 @@ class Batch(Purpose, CommandContext):
         self._present.saved.append(path)
 
     async def preview(self, path: str, frame: str) -> None:
-        """Keep the picture of a frame that other programs cannot read."""
-        with suppress(OSError):  # the frame itself is saved
+        """Keep Blender's preview of a frame whose format other programs cannot read."""
+        with suppress(OSError):  # The frame itself is saved, so a lost preview does no harm.
             self._present.picture = await drives.wait(
                 frame, lambda: (keep_file(Path(path)), invalid_share(Path(frame)))
             )
@@ -242,14 +249,14 @@ def _batch_result(task: BatchTask, /, **fields: object) -> dict[str, object]:
 class Comparison(Purpose, CommandContext):
     """Renders a frame with and without a faster setting, and compares pixels and time.
 
-    With it, the frame follows the frame `before`: only then has Cycles loaded and kept all.
-    No Blender that took part renders for the job afterwards.
+    With the setting, the frame `before` is rendered first, because only then has Cycles loaded and
+    kept the scene. The Blenders of a comparison are closed, and never render for the job.
     """
 
     def __init__(self, run: TaskRun, before: int, frame: int) -> None:
         Purpose.__init__(self, run)
         CommandContext.__init__(self, run.setup, TaskStopwatch())
-        self.measured = lambda _: None  # the job's frames cost something else
+        self.measured = lambda _: None  # These frames must not count in the job's measurements.
         self._frames = before, frame
         self._setting = SETTINGS.get(run.task.compared_setting, PERSISTENT_DATA)
         self._frames_s: list[float] = []
@@ -260,7 +267,7 @@ class Comparison(Purpose, CommandContext):
         self._finding, self._gain = await self._compare(commands, *self._frames)
 
     async def save(self) -> None:
-        """Nothing is delivered."""
+        """Save nothing, as a comparison delivers no files."""
 
     async def report(self) -> None:
         gain = None if self.run.was_suspended else self._gain
@@ -272,7 +279,10 @@ class Comparison(Purpose, CommandContext):
     async def _compare(
         self, commands: Sequence[Command], before: int, frame: int
     ) -> tuple[str, float | None]:
-        """Return a sentence, and how many times as fast the frame was; 0: its pixels differ."""
+        """Return a sentence on the result, and the speed-up factor.
+
+        The factor is 0 if the pixels differ, and None if nothing was compared.
+        """
         async with temporary_folder() as folder:
             try:
                 usual = await self._render(commands, str(frame), is_on=False)
@@ -292,7 +302,7 @@ class Comparison(Purpose, CommandContext):
                 return f"Nothing was compared. {error}", None
             finally:
                 await self.resident_blender.close()
-        # The frame before was prepared in full, too. The shorter time promises less.
+        # The first two frames were both prepared in full. Taking the shorter one is more cautious.
         between_s = max(_BETWEEN_FRAMES_S, self.stopwatch.between_frames_s)
         usual_s, kept_s = min(self._frames_s[:2]) + between_s, self._frames_s[2] + between_s
         same = "is the same, and " * self._setting.keeps_pixels
@@ -300,7 +310,10 @@ class Comparison(Purpose, CommandContext):
         return sentence, usual_s / kept_s
 
     async def _render(self, commands: Sequence[Command], frames: str, *, is_on: bool) -> set[Path]:
-        """Return the frames' files. Raises `CommandFailed`, and `OSError`."""
+        """Render frames with the setting on or off, and return their files.
+
+        Raises `CommandFailed` and `OSError`.
+        """
         if self.folders is None or [one.name for one in commands] != ["blender-render"]:
             raise CommandFailed("The task does more than render.")
         args = list(commands[0].parameters["args"])
@@ -310,17 +323,18 @@ class Comparison(Purpose, CommandContext):
         args[places[0]] = frames
         usual = {"name": "blender-render", "parameters": commands[0].parameters | {"args": args}}
         (command,) = apply_overrides([usual], {self._setting.override: True} if is_on else {})
-        await asyncio.to_thread(_delete_files, self.folders.outputs)  # also of tasks before
+        # Earlier tasks may have left files.
+        await asyncio.to_thread(_delete_files, self.folders.outputs)
         await run_command("blender-render", command["parameters"], self)
         return await asyncio.to_thread(_files, self.folders.outputs)
 
-    # --- for the command
+    # --- Methods that the command calls.
 
     async def step(self) -> None:
         self._frames_s.append(self.stopwatch.last_frame_s)
 
     async def log(self, line: str) -> None:
-        """Keep a line from the task's log, which is about its real frames."""
+        """Write a line to the debug log only: the task's log is about its real frames."""
         log.debug("comparison: %s", line)
 
 
@@ -334,7 +348,7 @@ def _delete_files(folder: str) -> None:
 
 
 def _copies(paths: set[Path], folder: Path) -> list[tuple[Path, Path]]:
-    """Return each file with a copy of it."""
+    """Copy files into a folder; return pairs of original and copy."""
     return [
         (path, Path(shutil.copyfile(path, folder / f"{at}{path.suffix}")))
         for at, path in enumerate(paths)

@@ -48,15 +48,15 @@ from flamenco_p2p.wire.tasks import BatchTask
 
 log = logging.getLogger(__name__)
 
-_LOG_DELAY_S: Final = 2.0  # a task that ends before sends its lines with its end
+_LOG_DELAY_S: Final = 2.0  # A task that ends sooner sends its log lines with its final report.
 _STEP_DELAY_S: Final = 1.0
-_FRAME_DELAY_S: Final = 3.0  # frames that render faster have no progress
+_FRAME_DELAY_S: Final = 3.0  # No progress is reported for frames that render faster than this.
 
-# In characters.
-_SEND_AT_SIZE: Final = 10 * 1024  # with more than this, send at once
-_LARGEST_CHUNK: Final = 32 * 1024  # each may take six bytes in JSON, and bodies are limited
+# The following sizes are in characters.
+_SEND_AT_SIZE: Final = 10 * 1024  # If more of the log is waiting, it is sent at once.
+_LARGEST_CHUNK: Final = 32 * 1024  # In JSON, a character may take six bytes of a limited request.
 _MAX_WAITING: Final = 1024 * 1024
-_LONG_LOG: Final = 4 * 1024 * 1024  # this much is sent in full
+_LONG_LOG: Final = 4 * 1024 * 1024  # A log is sent in full up to this size.
 _LONG_LOG_END: Final = 256 * 1024
 _SAMPLE: Final = 8 * 1024
 
@@ -65,7 +65,7 @@ _SAMPLE_EVERY_S: Final = 60.0
 _FIRST_PAUSE_S: Final = 0.5
 _MAX_PAUSE_S: Final = 10.0
 _MAX_SERVER_ERRORS: Final = 5
-"""After so many errors of the farm (500) for one report, the next reports no longer wait for it."""
+"""After a report has caused this many server errors, later reports no longer wait behind it."""
 
 _MAX_KEPT: Final = 10_000
 """With more reports than this on disk, log lines are dropped, so that the disk does not fill up."""
@@ -79,20 +79,24 @@ class TaskReassigned(Exception):
 
 @dataclass(eq=False)
 class TaskReports:
-    """The reports of one run. `send_pending` must run beside the calls, and ends after `close`."""
+    """Collects the log, the progress and the result of one run, and sends them to the farm.
+
+    `send_pending` must run concurrently with the other calls, and ends after `close`.
+    """
 
     _task: str
     _attempt: str | None
     _send: Callable[[Update], Awaitable[DeliveryResult]]
-    _send_or_drop: Callable[[Update], Awaitable[None]]  # for reports that are worthless later
-    log_of: BatchTask | None = None  # whose log the next lines belong to; None: this task's
+    _send_or_drop: Callable[[Update], Awaitable[None]]  # This sends short-lived progress reports.
+    # The next lines go to the log of this task of the batch; with None, to the first task's.
+    log_of: BatchTask | None = None
 
     def __post_init__(self) -> None:
         self._files: Sequence[OutputFile] = ()
         self._lines: list[tuple[BatchTask | None, str]] = []
         self._begun_logs: set[int] = set()
-        self._size = self._size_sent = 0  # of the lines, in characters
-        self._left_out = 0  # lines since the last one that was sent
+        self._size = self._size_sent = 0  # These count characters of log lines.
+        self._left_out = 0  # This counts the lines dropped since the last line that was sent.
         self._steps = self._steps_sent = 0
         self._lines_due = self._steps_due = 0.0
         self._frame: FrameProgress | None = None
@@ -110,15 +114,15 @@ class TaskReports:
     async def completed(self, result: Mapping[str, object], **more: object) -> None:
         """Report that the task is completed. Raises `TaskReassigned`.
 
-        `result`: see `completion_fields`. `more`: other fields of the report, unless empty.
+        `result` comes from `completion_fields`. `more` adds further fields, unless they are empty.
         """
         body = {name: value for name, value in more.items() if value}
         await self._report_end({**result, **body, "taskStatus": "completed"})
 
     async def compared(self, sentence: str, gain: float | None) -> None:
-        """Report the end of a comparison. Raises `TaskReassigned`.
+        """Report the end of a speed comparison. Raises `TaskReassigned`.
 
-        With this status, a manager that has forgotten the comparison changes nothing.
+        The status is "queued", so that a manager that has forgotten the comparison changes nothing.
         """
         body = {"activity": sentence, "taskStatus": "queued"}
         await self._report_end(body if gain is None else body | {"gain": gain})
@@ -126,7 +130,7 @@ class TaskReports:
     async def report_files(self, files: Sequence[OutputFile]) -> None:
         """Report the results of a job whose files the farm copies. Raises `TaskReassigned`.
 
-        The last ones are sent with the end of the task.
+        The last of the files are held back, and sent with the end of the task.
         """
         while len(files) > MAX_AT_ONCE:
             await self._report({"files": files[:MAX_AT_ONCE]})
@@ -143,7 +147,10 @@ class TaskReports:
         await self._report({"activity": activity, "log": f"{activity}\n"})
 
     async def failed(self, error: Notice, needs: DeviceNeed | None = None) -> None:
-        """`needs`: the missing devices, if they are the reason. Raises `TaskReassigned`."""
+        """Report that the task has failed. Raises `TaskReassigned`.
+
+        `needs` names the devices that this machine lacks, if that is the reason.
+        """
         text = error_activity(error)
         body: dict[str, Any] = {"activity": text, "log": text, "taskStatus": "failed"}
         await self._report_end(body | {"error": error} | ({"needs": needs} if needs else {}))
@@ -178,7 +185,7 @@ class TaskReports:
         self._left_out += first
 
     def step(self) -> None:
-        """Add a unit of progress. It is not sent alone if the task ends soon."""
+        """Add a unit of progress. If the task ends soon, the final report includes it."""
         if self._steps == self._steps_sent:
             self._steps_due = max(self._steps_due, steady_s() + _STEP_DELAY_S)
         self._steps += 1
@@ -187,11 +194,13 @@ class TaskReports:
 
     def frame_progress(self, progress: FrameProgress) -> None:
         self._frame = progress
-        if steady_s() >= self._frame_due or progress.is_evaluating is not UNSET:  # no other follows
+        # When Blender begins or ends evaluating earlier frames, wake the sender in any case, since
+        # no further progress may follow.
+        if steady_s() >= self._frame_due or progress.is_evaluating is not UNSET:
             self._changed.set()
 
     def close(self) -> None:
-        """Stop `send_pending`. The end of the task is sent with what is left then."""
+        """Stop `send_pending`. What is still unsent goes out with the task's final report."""
         self._closed = True
         self._changed.set()
 
@@ -232,7 +241,7 @@ class TaskReports:
         if frame.is_evaluating is not UNSET:
             activity = "Evaluating earlier frames" if frame.is_evaluating else "Rendering a frame"
         body: dict[str, object] = {"activity": activity, "frame": frame}
-        if self._steps_sent:  # the manager of another part of a split farm may have got them
+        if self._steps_sent:  # Repeat the steps, as a split farm may have changed its manager.
             body["steps_completed"] = self._steps_sent
         await self._send_or_drop(self._update(body, final=False))
 
@@ -297,7 +306,7 @@ def completion_fields(
     holds: HoldReport,
     kept_scene: SceneReport | None = None,
 ) -> dict[str, object]:
-    """Return the facts of a completed task as fields of a report. `times`: None if unknown."""
+    """Return the facts of a completed task as fields of a report. `times` is None if unknown."""
     sentences, notices = [*map(remark_sentence, remarks)], [one.worded() for one in remarks]
     message = completion_message(peak_bytes, sentences)
     optional = {"remarks": sentences, "notices": notices, "times": times}
@@ -309,7 +318,7 @@ def completion_fields(
 def _json(body: dict[str, Any]) -> bytes:
     try:
         return msgspec.json.encode(body)
-    except UnicodeEncodeError:  # half a character, for example from an unusual file name
+    except UnicodeEncodeError:  # An unusual file name, for example, may contain a lone surrogate.
         return msgspec.json.encode(_replace_surrogates(body))
 
 
@@ -327,19 +336,19 @@ def _replace_surrogates(value: Any) -> Any:
 
 class DeliveryResult(Enum):
     DELIVERED = "delivered"
-    KEPT = "kept"  # on disk, to be sent later
-    REASSIGNED = "reassigned"  # the task is no longer this worker's
-    REFUSED = "refused"  # the farm will never accept it
-    LOST = "lost"  # neither sent nor on disk; never the end of a run
+    KEPT = "kept"  # The report is on disk, and will be sent later.
+    REASSIGNED = "reassigned"  # The task is no longer this worker's.
+    REFUSED = "refused"  # The farm will never accept the report.
+    LOST = "lost"  # The report is neither sent nor on disk. A final report is never lost.
 
 
 class _RetryReason(Enum):
     NO_ANSWER = "no answer"
-    FAULT = "fault"  # an error of the farm; the same report may fail again
+    FAULT = "fault"  # The farm had an error, and the same report may fail again.
 
 
 class Outbox:
-    """Delivers reports in order, inside `async with`, without losing important ones.
+    """Delivers reports to the farm in order, and loses no important one. Use it with `async with`.
 
     A report is sent at once. If the farm does not answer, or fails itself, the report is kept on
     disk and sent again later, and newer ones wait behind it. The end of a run is on disk before it
@@ -353,10 +362,11 @@ class Outbox:
         self._lock = asyncio.Lock()
         self._tasks = asyncio.TaskGroup()
         self._running: set[asyncio.Task[Any]] = set()
-        self._waiting = 0  # reports on disk
+        self._waiting = 0  # This counts the reports on disk.
         self.waiting_since_s = 0.0
-        """Since when reports wait, in seconds since 1970. 0: since an earlier run. `inf`: none."""
-        self._tried, self._faults = 0, 0  # id of the first report on disk, and its server errors
+        """The Unix time since which reports wait; 0 if since an earlier start, `inf` if none do."""
+        # These are the id of the first report on disk, and the number of its server errors.
+        self._tried, self._faults = 0, 0
         self._has_waiting = asyncio.Event()
         self._flush_requested = asyncio.Event()
         self._empty = asyncio.Event()
@@ -385,7 +395,7 @@ class Outbox:
         return await asyncio.shield(self._run(self._send(update)))
 
     async def send_or_drop(self, update: Update) -> None:
-        """Send a report that is worthless later, if no other ones wait."""
+        """Try once to send a report that is worthless later; drop it if others are waiting."""
         if not self._waiting:
             _ = await asyncio.shield(self._run(self._try(update, again=False)))
 
@@ -423,7 +433,7 @@ class Outbox:
                 result = await self._send_or_keep(update)
                 if result is not DeliveryResult.LOST or not update.final:
                     return result
-                # Neither the farm nor the disk took the end of this run: the next task must wait.
+                # Neither the farm nor the disk took the final report, so the next task must wait.
                 await asyncio.sleep(_MAX_PAUSE_S)
 
     async def _send_or_keep(self, update: Update) -> DeliveryResult:
@@ -433,13 +443,14 @@ class Outbox:
         kept_id = await self._keep(update, may_have_arrived=True) if update.final else None
         try:
             outcome = await self._try(update, again=False)
-        except asyncio.CancelledError:  # this program is ending
+        except asyncio.CancelledError:
+            # This program is ending, so keep the report for its next run.
             if kept_id is None:
                 await self._keep(update, may_have_arrived=True)
             raise
         if isinstance(outcome, DeliveryResult):
             if kept_id is not None:
-                with suppress(sqlite3.Error):  # then the farm gets it twice
+                with suppress(sqlite3.Error):  # At worst, the farm gets the report twice.
                     await self._store.remove(kept_id)
             return outcome
         if kept_id is None:
@@ -508,7 +519,7 @@ class Outbox:
         return True
 
     async def _postpone_or_drop(self, kept: StoredUpdate) -> bool:
-        """Let the next reports pass one that the farm cannot process; drop a mere log."""
+        """Unblock the queue: move a failing final report to its end, or drop any other report."""
         if kept.update.final:
             await self._store.move_to_end(kept.id)
             return False
@@ -548,7 +559,7 @@ class Outbox:
 
 
 def _mark_redelivered(body: bytes) -> bytes:
-    """Tell the farm that it may already have these log lines; other fields may be repeated."""
+    """Mark a report whose log lines the farm may already have. Other fields are safe to repeat."""
     update = msgspec.json.decode(body, type=dict[str, Any])
     if update.keys().isdisjoint(("log", "batch_logs")):
         return body

@@ -1,4 +1,4 @@
-"""A place for one of the tasks that a worker runs at the same time, and a task's stopwatch."""
+"""A slot, in which a worker runs one task at a time, and the stopwatch that times a task."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ Phase = Literal["rendering", "starting", "reopening", "copying", "saving"]
 
 
 class Slot:
-    """The programs of a task, and the Blender that stays open for the slot's next task.
+    """Holds the programs of one task, and the Blender that stays open for the slot's next task.
 
-    `card`: which of the machine's graphics cards its frames may use, from 0; None: all.
-    `is_suspended`: a person needs the machine.
+    `card` is the index of the graphics card that its frames may use; None means all cards.
+    `is_suspended` is True while a person needs the machine.
     """
 
     def __init__(self, registry: ProcessRegistry) -> None:
@@ -45,10 +45,10 @@ class Slot:
         self._registry.remove(pid)
 
     def set_gentle(self, *, is_gentle: bool) -> None:
-        """Let the programs give way to all others, or those that start from now on not.
+        """Choose whether the slot's programs run with the lowest priority.
 
-        Only administrators may raise the priority of a running program again. Without competition,
-        a low one changes nothing.
+        Switching this off only affects programs that start later, as only administrators may raise
+        a priority again. On an idle machine, the low priority costs nothing.
         """
         if is_gentle and not self._is_gentle:
             for pid in self._pids:
@@ -72,12 +72,13 @@ class Slot:
 
 
 class TaskStopwatch:
-    """Adds up the phases of one task.
+    """Measures how long a task spends in each phase, such as copying, starting and rendering.
 
-    `is_complete`: whether all frames are measured. Programs of other job types, and a Blender with
-    `--quiet`, may render without saying so. `last_frame_s`: how long the last frame took, with
-    saving it. `between_frames_s`: the time before it that Blender's clock leaves out, as of the
-    file's handlers. `preparation`: of that frame, if Blender has told.
+    `is_complete` says whether all frames are measured: programs of other job types, and a Blender
+    with `--quiet`, may render without saying so. `last_frame_s` is the time of the last frame,
+    including its saving. `between_frames_s` is the time before that frame which Blender's clock
+    leaves out, for example for the file's handlers. `preparation` tells how long that frame was
+    prepared and denoised, if Blender has reported it.
     """
 
     def __init__(self, *, is_assigned: bool = True) -> None:
@@ -90,7 +91,8 @@ class TaskStopwatch:
         self._seconds: defaultdict[str, float] = defaultdict(float)
         self._opening: tuple[Phase, float] | None = None
         self._opened_s = math.inf
-        self._suspensions: list[tuple[float, float]] = []  # since the last frame: end and length
+        # Each pair is the end and the length of a suspension since the last frame.
+        self._suspensions: list[tuple[float, float]] = []
 
     def confirm(self) -> None:
         """Note that the farm has assigned the task now."""
@@ -113,11 +115,11 @@ class TaskStopwatch:
         self._opening, self._opened_s = (phase, steady_s()), math.inf
 
     def end_opening(self) -> None:
-        """Note that Blender turns to the frame. Its own clock leaves out the file's scripts."""
+        """Note that Blender begins the frame. Its own clock would leave out the file's scripts."""
         self._opened_s = steady_s()
 
     def continue_opening(self) -> None:
-        """Note that Blender evaluates earlier frames first."""
+        """Note that Blender first evaluates earlier frames, which counts as opening the file."""
         self._opened_s = math.inf
 
     def add_suspended(self, seconds: float) -> None:
@@ -125,7 +127,7 @@ class TaskStopwatch:
         self._suspensions.append((steady_s(), seconds))
 
     def add_sample(self, after_s: float) -> None:
-        """Note that Cycles renders a sample, so long after the present frame began."""
+        """Note that Cycles renders a sample, `after_s` seconds after the present frame began."""
         if self._first_sample_s is None:
             self._first_sample_s = after_s
 
@@ -159,7 +161,7 @@ class TaskStopwatch:
         self._seconds["saving"] += saving_s
 
     def leave_out(self, seconds: float) -> None:
-        """Note that the last frame has spent some of its time on earlier ones."""
+        """Subtract the time that the last frame has spent on evaluating earlier frames."""
         self._seconds["rendering"] = max(0.001, self._seconds["rendering"] - max(0.0, seconds))
 
     def result(self) -> TaskTimes | None:

@@ -58,18 +58,18 @@ PLATFORM: Final = "windows" if sys.platform == "win32" else sys.platform
 
 _PROGRAM: Final = str(Path(__file__).parents[2])
 
-_LARGEST: Final = (1920, 1080)  # managers store no larger ones
+_LARGEST: Final = (1920, 1080)  # Managers store no larger previews.
 _QUALITY: Final = 85
 _THUMBNAIL_QUALITY: Final = 72
 _MAX_WAITING: Final = 1000
 _READ_AT_ONCE: Final = 32
-_UPLOAD_BYTES: Final = 128 * 1024  # as JSON, they stay within what a request may have
+_UPLOAD_BYTES: Final = 128 * 1024  # Encoded as JSON, this many bytes still fit into one request.
 _SHOW_INTERVAL_S: Final = 5.0
 """The farm shows one large picture of each worker, so quick frames need not all be sent."""
 
 
 class FilesUnavailable(Exception):
-    """The files are not available now. The text says why."""
+    """This machine cannot get or save a task's files now, through no fault of the task."""
 
     @property
     def cause(self) -> ReturnCause:
@@ -92,13 +92,13 @@ def _as_unavailable() -> Iterator[None]:
 class TaskFiles:
     request: TaskFilesRequest
     _file_provider: TaskFileProvider
-    folders: TaskFolders | None = None  # after `prepare`
+    folders: TaskFolders | None = None  # None until `prepare` has run.
 
     @classmethod
     def for_task(
         cls, task: AssignedTask, file_provider: TaskFileProvider | None, programs: Programs
     ) -> TaskFiles | None:
-        """Return the files of a task; None if the paths in its job are real ones."""
+        """Return the files of a task; None if the farm copies none, as with a shared folder."""
         key = parse_task_id(task.uuid)
         if task.checkout is None or file_provider is None or key is None or task.attempt is None:
             return None
@@ -123,8 +123,8 @@ class TaskFiles:
     ) -> list[Command]:
         """Download all files of the job; return the commands with real paths.
 
-        Raises `Refused` if no machine could do this, and `FilesUnavailable` if it is not the task's
-        fault.
+        Raises `Refused` if no machine could do this, and `FilesUnavailable` if the failure is not
+        the task's fault.
         """
         with _as_unavailable():
             folders = await self._file_provider.open(self.request, report_progress)
@@ -132,7 +132,7 @@ class TaskFiles:
         return [_with_real_paths(command, folders) for command in commands]
 
     async def save_outputs(self, only: Collection[str] | None = None) -> Sequence[OutputFile]:
-        """Save and return the results, or `only` those with these paths.
+        """Store the task's results and return them. `only` limits them to these paths.
 
         Raises `Refused` if something is wrong with them, and `FilesUnavailable` if this machine
         cannot save them, for example because its disk is full.
@@ -153,7 +153,8 @@ class TaskFiles:
 def require_whole_program(why: str) -> None:
     """Raise `FilesUnavailable` if an update of this program may be why a task has failed. Blocks.
 
-    `why`: the reason of its failure. New scripts for Blender may not fit this process.
+    `why` is the text of the failure. After an update, the scripts for Blender on disk may not fit
+    the code of this running process.
     """
     is_missing = _PROGRAM in why and ("FileNotFoundError" in why or "No such file" in why)
     if is_missing or was_replaced():
@@ -172,7 +173,7 @@ async def require_shared_folders(task: AssignedTask, provider: TaskFileProvider 
 
 
 async def require_drives(task: AssignedTask, patience_s: float = 0.0) -> None:
-    """Raise `FilesUnavailable` if a drive hangs that a task without copied files names."""
+    """Raise `FilesUnavailable` if a shared drive that the task's commands name does not answer."""
     texts = [*_texts_in(task.commands)] if task.checkout is None else []
     paths = (one for one in texts if one.startswith("/"))
     with _as_unavailable():
@@ -181,7 +182,7 @@ async def require_drives(task: AssignedTask, patience_s: float = 0.0) -> None:
 
 
 def _texts_in(commands: Sequence[Command]) -> Iterator[str]:
-    """Yield all texts among the parameters of commands, which may be paths."""
+    """Yield all strings among the parameters of commands, as any of them may be a path."""
     for command in commands:
         for value in command.parameters.values():
             texts = value if isinstance(value, list) else [value]
@@ -198,16 +199,18 @@ def with_artists_paths(notice: Notice, folders: TaskFolders | None) -> Notice:
 
 def _artists_paths(sentence: str, folders: TaskFolders) -> str:
     start = folders.checkout + os.sep
-    lacking = "No such file or directory"  # the artist's own file may exist
+    # The message is made more precise, since the file may well exist on the artist's machine.
+    lacking = "No such file or directory"
     sentence = sentence.replace(
         f"{lacking}: '{start}", f"{lacking} among the job's files: '{start}"
     )
-    sentence = re.sub(rf"{re.escape(start)}([A-Z])(?=[/\\])", r"\1:", sentence)  # a drive
+    # A one-letter folder at the top of the checkout stands for a Windows drive.
+    sentence = re.sub(rf"{re.escape(start)}([A-Z])(?=[/\\])", r"\1:", sentence)
     return real_names(sentence.replace(start, "/"))
 
 
 def real_names(text: str) -> str:
-    """Return a text with the names that the farm has for files in a task's output folder."""
+    """Restore the characters in a text's file names that were replaced to suit Windows."""
     return without_stand_ins(text) if PLATFORM == "windows" else text
 
 
@@ -241,10 +244,11 @@ def frame_names(task: AssignedTask) -> FrameNames:
 
 
 class FramePicture(NamedTuple):
-    """A file that a task has saved.
+    """A file that a task has saved, and from which a thumbnail and a preview should be made.
 
-    `invalid`: the file is only the picture of a frame, with this share of pixels that are no
-    numbers. It has the frame's name with another suffix, and is deleted once it was read.
+    If `invalid` is not None, the file is only a temporary picture of a frame, and `invalid` is the
+    share of NaN pixels in that frame. Such a file has the frame's name with another suffix, and is
+    deleted once it was read.
     """
 
     task: str
@@ -253,7 +257,7 @@ class FramePicture(NamedTuple):
     names: FrameNames = FrameNames("")
 
     def discard(self) -> None:
-        """Delete the file unless it is a frame."""
+        """Delete the file if it is only a temporary picture, and not the frame itself."""
         if self.invalid is not None:
             self.path.unlink(missing_ok=True)
 
@@ -272,8 +276,9 @@ class PreviewUploader:
         """`show` uploads a task's large JPEG, `keep` some thumbnails. Both raise `FarmError`."""
         self._show = show
         self._keep = keep
-        self._offered: list[FramePicture] = []  # newest last
-        self._thumbnails: dict[tuple[str, int], NewThumbnail] = {}  # by task and frame
+        self._offered: list[FramePicture] = []  # The newest picture is last.
+        # The keys are task id and frame.
+        self._thumbnails: dict[tuple[str, int], NewThumbnail] = {}
         self._unshown: tuple[str, Image.Image] | None = None
         self._has_offered, self._has_read = asyncio.Event(), asyncio.Event()
         self._has_thumbnails, self._has_unshown = asyncio.Event(), asyncio.Event()
@@ -287,16 +292,16 @@ class PreviewUploader:
         self._has_offered.set()
 
     async def show_range(self, task: str, path: Path, shown: previews.ShownRange) -> None:
-        """Upload the picture of a range at once, as each one counts; delete its file."""
+        """Upload the picture of a part of an image at once, as none may be skipped; delete it."""
         try:
             jpeg = await asyncio.to_thread(_read_range, path, shown)
-        except Exception as error:  # a preview may fail: the range itself is rendered
+        except Exception as error:  # A failed preview must not fail the rendered range.
             log.debug("no preview of %s", path, exc_info=error)
         else:
             await _try(self._show(task, jpeg))
 
     async def until_read(self) -> None:
-        """Return once all files may be deleted. That does not depend on the farm."""
+        """Wait until all queued files are read and may be deleted, but not for their upload."""
         await self._has_read.wait()
 
     async def run(self) -> None:
@@ -313,7 +318,7 @@ class PreviewUploader:
                     thumbnails, large = await drives.run(some[0].path, _read_pictures, some)
                 except drives.NotAnswering:
                     continue
-                # Blender saves a frame's passes before the frame, which then takes their place.
+                # Blender saves a frame's passes first, so the frame's thumbnail replaces theirs.
                 self._thumbnails |= {(one.task, int(one.digits)): one for one in thumbnails}
                 for key in [*self._thumbnails][:-_MAX_WAITING]:
                     del self._thumbnails[key]
@@ -366,7 +371,10 @@ def _read_range(path: Path, shown: previews.ShownRange) -> bytes:
 def _read_pictures(
     pictures: Sequence[FramePicture],
 ) -> tuple[list[NewThumbnail], tuple[str, Image.Image] | None]:
-    """Return the thumbnails of files, and the last readable one in large with its task. Blocks."""
+    """Return the files' thumbnails, and the task and large preview of the last readable file.
+
+    Blocks.
+    """
     thumbnails, large = [], None
     for picture in pictures:
         drives.progress(picture.path)
@@ -384,8 +392,8 @@ def _read_pictures(
 def make_thumbnail_and_preview(path: Path, invalid: float = 0.0) -> PreviewImages | None:
     """Return previews of an image; None if it cannot be read. Blocks.
 
-    `invalid`: the share of the frame's pixels that are no numbers.
-    Quick methods are good enough: the machine should render meanwhile.
+    `invalid` is the share of the frame's pixels that are NaN. The scaling is quick and rough, since
+    the machine should be rendering meanwhile.
     """
     try:
         with Image.open(path, formats=IMAGE_FORMATS) as image:
@@ -397,7 +405,7 @@ def make_thumbnail_and_preview(path: Path, invalid: float = 0.0) -> PreviewImage
             thumbnail.thumbnail(previews.THUMBNAIL_SIZE, reducing_gap=1.0)
             look = previews.format_look(previews.look_at(thumbnail.convert("RGB"), size, invalid))
             return PreviewImages(encode_image(thumbnail, _THUMBNAIL_QUALITY, look), large)
-    except Exception as error:  # a preview may fail: the frame itself is rendered
+    except Exception as error:  # A failed preview must not fail the rendered frame.
         log.debug("no preview of %s", path, exc_info=error)
     return None
 
@@ -410,11 +418,12 @@ def encode_image(image: Image.Image, quality: int, comment: bytes = b"") -> byte
 
 
 def _on_black(image: Image.Image) -> Image.Image:
-    if image.mode.startswith("I"):  # 16 bits of grey
+    if image.mode.startswith("I"):  # The image has 16-bit grey values.
         return image.convert("I").point(lambda grey: grey / 256).convert("L")
     if image.has_transparency_data:
         clear = image.convert("RGBA")
-        if clear.getchannel("A").getextrema()[0] == 255:  # most frames are opaque
+        # Most frames are opaque, and need no blending.
+        if clear.getchannel("A").getextrema()[0] == 255:
             return clear.convert("RGB")
         black = Image.new("RGBA", clear.size, (0, 0, 0, 255))
         return Image.alpha_composite(black, clear).convert("RGB")

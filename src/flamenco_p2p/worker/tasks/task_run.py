@@ -1,4 +1,4 @@
-"""One task that this worker holds, from its first command to its last report.
+"""Run one task of this worker, from its first command to its last report.
 
 `TaskRun` does what all work has in common, and leaves the rest to its `Purpose`. A `ReservedRun`
 begins before the farm has assigned its task.
@@ -48,37 +48,40 @@ from flamenco_p2p.worker.tasks.slot import Slot, TaskStopwatch
 log = logging.getLogger(__name__)
 
 TURN_WITHIN_S: Final = 5.0
-"""How long a reserved task waits for the programs of the one before. Then others may take it."""
+"""How long a reserved task waits for the previous task's programs before it is given up."""
 
-DRIVE_PATIENCE_S: Final = 15.0  # a file server may restart, or wake its disks
+DRIVE_PATIENCE_S: Final = 15.0  # A file server may be restarting, or waking its disks.
 _MOST_BEGINNINGS: Final = 2
-"""A task that ends this program, or its machine, each time must not come back forever."""
+"""A task fails after so many starts, or one that crashes this machine would come back forever."""
 
 _SERIES: Final = re.compile(r"([0-9]+)\.([0-9]+)")
 
 _WORTH_KEEPING_S: Final = 2.0
-"""A single frame that took less time is not remembered before its task is completed."""
+"""A task's only frame is not recorded for crash recovery if it took less time than this."""
 
 
 class _Returned(Exception):
-    """The machine is needed. The text is a sentence."""
+    """The task goes back to the farm, as the machine is needed or busy. The text says why."""
 
 
 class Stage(Enum):
-    RESERVED = auto()  # it may render, but reports nothing
-    CONFIRMED = auto()  # the farm has assigned it
-    DROPPED = auto()  # the farm will not assign it; it may still report finished frames
+    RESERVED = auto()  # The task may already render, but reports nothing.
+    CONFIRMED = auto()  # The farm has assigned the task.
+    DROPPED = auto()  # The farm will not assign the task, but finished frames may be reported.
 
 
 class Purpose:
-    """What a run does with its task. This one runs the commands; `purposes` has the others."""
+    """The steps of a run that depend on the kind of work: executing, saving and reporting.
+
+    This base class simply runs the task's commands. The module `purposes` has the other kinds.
+    """
 
     def __init__(self, run: TaskRun) -> None:
         self.run = run
 
     @property
     def tasks_done(self) -> int:
-        """How many tasks the run has rendered, if it went well."""
+        """How many tasks the run has rendered if it has succeeded; more than one for a batch."""
         return 1
 
     @property
@@ -87,7 +90,7 @@ class Purpose:
 
     @property
     def has_left_frames(self) -> bool:
-        """Whether its programs have ended before the last task of a batch."""
+        """Whether the run's programs have ended without rendering all frames of a batch."""
         return False
 
     async def execute(self) -> CommandFailed | None:
@@ -123,7 +126,8 @@ class Purpose:
             reads=commands.reads,
             keys=commands.keys,
             raw_passes=commands.raw_passes,
-            opened=() if commands.skipped_frames else commands.opened,  # another Blender made those
+            # Skipped frames were made by another Blender, from files that are unknown here.
+            opened=() if commands.skipped_frames else commands.opened,
             preparation=run.stopwatch.preparation,
             costs=None if run.was_suspended else commands.costs,
         )
@@ -160,13 +164,14 @@ class TaskRun:
 
     def __post_init__(self) -> None:
         task, outbox = self.task, self.outbox
-        self.is_own = task.is_own  # the job belongs to the person at this machine
+        self.is_own = task.is_own  # True if the job belongs to the person at this machine.
         self.began_s, self._slept_before_s = steady_s(), suspended_s()
-        self.has_begun = asyncio.Event()  # for the farm; files are shown and remembered only then
+        # This is set once the farm counts the task as begun. Only then are files shown or recorded.
+        self.has_begun = asyncio.Event()
         self.programs_have_ended = self.is_reporting = self._has_succeeded = False
         self.lacks_device = self.was_suspended = False
-        self.cost: FrameCost | None = None  # of its last frame
-        self._blender_pid = 0  # of the open Blender, once it has rendered for this task
+        self.cost: FrameCost | None = None  # This is the cost of the task's last frame.
+        self._blender_pid = 0  # This is 0 until the open Blender has rendered for this task.
         self._suspended_at_s: float | None = None
         self._returned: asyncio.Future[str] = asyncio.get_running_loop().create_future()
         self.memory = MemoryMonitor(self.slot.busy_pids)
@@ -214,7 +219,7 @@ class TaskRun:
             log.info("task %s is no longer this worker's", self.task.uuid)
         except* (task_files.FilesUnavailable, _Returned) as errors:
             returned = errors.exceptions[0]
-        # Not inside `except*`: there, Debian 12's Python makes a group of a cancellation.
+        # This is not inside `except*`, where Debian 12's Python wraps a cancellation in a group.
         if returned is not None and self.stage is Stage.CONFIRMED:
             cause = returned.cause if isinstance(returned, task_files.FilesUnavailable) else None
             with suppress(TaskReassigned):
@@ -239,11 +244,12 @@ class TaskRun:
                 one.cancel()
             self.programs_have_ended, self._has_succeeded = True, why is None
             self.programs_ended(self)
-            if self._blender_pid and not self.memory.peak_bytes:  # quicker than the first sample
+            # A very short task ends before the memory monitor has taken its first sample.
+            if self._blender_pid and not self.memory.peak_bytes:
                 self.memory.add(await asyncio.to_thread(memory_bytes, self._blender_pid))
             if why := why or await _or_refusal(self.purpose.save()):
                 await self._check_machine(str(why))
-            # A drive may be gone, or be back.
+            # Check again, as a shared drive may have been unmounted or remounted meanwhile.
             await task_files.require_shared_folders(self.task, self.file_provider)
             self.reports.close()
         return why
@@ -266,7 +272,7 @@ class TaskRun:
         raise _Returned(await self._returned)
 
     async def _end_if_drive_hangs(self) -> None:
-        """Commands wait for their drives without a limit, but other jobs need the worker."""
+        """Give up the task if a shared drive hangs: its commands would block the worker forever."""
         while self.task.checkout is None:
             await asyncio.sleep(DRIVE_PATIENCE_S)
             await task_files.require_drives(self.task, DRIVE_PATIENCE_S)
@@ -275,20 +281,20 @@ class TaskRun:
         try:
             await self.reports.send_pending()
         except TaskReassigned:
-            if not self.end_early():  # the farm takes finished work from any worker
+            if not self.end_early():  # Finished work is still reported, as the farm accepts it.
                 raise
 
     def _add_cost(self, cost: FrameCost | None) -> None:
-        """Remember what a frame took of the machine, in a Blender that stays open."""
+        """Remember the time and memory that a frame has used in a Blender that stays open."""
         self._blender_pid = self.slot.resident_blender.pid
-        if cost is not None:  # else it was the first, and this Blender is not measured yet
+        if cost is not None:  # After a Blender's first frame, there is no measurement yet.
             self.memory.add(self.slot.resident_blender.used_bytes)
             self.cost = None if self.was_suspended else cost
 
-    # --- for its purpose
+    # --- Methods that the run's `Purpose` calls.
 
     async def prepare(self, commands: Sequence[Command]) -> Sequence[Command]:
-        """Return commands with real paths, once they can start; see `TaskFiles.prepare`."""
+        """Download the job's files and wait for the slot; return the commands with real paths."""
         if self.files is not None:
             with self.stopwatch.measure("copying"):
                 commands = await self.files.prepare(commands, self.report_activity)
@@ -303,7 +309,7 @@ class TaskRun:
         await self.has_begun.wait()
         await self.reports.report_activity(activity)
 
-    # --- interruptions
+    # --- Suspending the task, and ending it early.
 
     @property
     def is_suspended(self) -> bool:
@@ -311,7 +317,7 @@ class TaskRun:
 
     @property
     def is_nonstop(self) -> bool:
-        """Whether its programs still run, were never suspended, and the machine has not slept."""
+        """Whether the task's programs have been running until now without suspension or sleep."""
         has_slept = suspended_s() - self._slept_before_s > MIN_SLEEP_S
         return not (self.programs_have_ended or self.was_suspended or has_slept)
 
@@ -326,7 +332,7 @@ class TaskRun:
             self.slot.resume()
 
     def hand_back(self, why: str) -> None:
-        """End the task's programs and return it to the farm. `why`: a sentence."""
+        """End the task's programs and return the task to the farm. `why` is a sentence."""
         if not self._returned.done():
             self._returned.set_result(why)
 
@@ -344,9 +350,9 @@ class ReservedRun(TaskRun):
     may_report: asyncio.Event = field(default_factory=asyncio.Event)
 
     def matches(self, task: AssignedTask) -> bool:
-        # This flag changes no frame, and turns when the job is canceled.
+        # Ignore `is_own`: it has no effect on the frames, and flips when the job is cancelled.
         task = structs.replace(task, is_own=self.task.is_own)
-        # Only the first task of a batch is assigned.
+        # The farm assigns only the first task of a reserved batch, without the list of the others.
         return task in (self.task, structs.replace(self.task, batch=[]))
 
     def confirm(self, task: AssignedTask) -> None:
@@ -361,7 +367,7 @@ class ReservedRun(TaskRun):
         self.began_s = steady_s()
 
     async def _begin(self) -> None:
-        """Report no start: by then, the farm has just assigned the task."""
+        """Begin without reporting a start, which the farm knows from just assigning the task."""
         if self.may_report.is_set() and not self.has_begun.is_set():
             await self.commands.recall_outputs()
             self.has_begun.set()
@@ -383,22 +389,22 @@ class TaskCommands(CommandContext):
         self._began_s = steady_s()
         self.from_scratch = run.task.from_scratch
         self.times_begun = 1
-        self._steps = self._reported_steps = 0  # of the present command
-        self.background = asyncio.TaskGroup()  # must be open while the commands run
-        self.remarks: list[Notice] = []  # what the result lacks
-        self.outputs: dict[str, None] = {}  # in order, each once
+        self._steps = self._reported_steps = 0  # These count the steps of the present command.
+        self.background = asyncio.TaskGroup()  # The caller keeps this open while the commands run.
+        self.remarks: list[Notice] = []  # These tell people what the result lacks.
+        self.outputs: dict[str, None] = {}  # The dict serves as an ordered set of paths.
         self.skipped_frames = 0
         self._saved_here: set[str] = set()
 
     async def recall_outputs(self) -> None:
         """Take over the files that this attempt saved before a crash."""
         self.known_outputs, self.times_begun = await self._outbox.begin_run(self._run_id)
-        # Some are new again: this run made them before a crash, but the farm does not know.
+        # Files that this run saved again before a crash are not stale, though the farm thinks so.
         self.stale_outputs = frozenset(self._task.stale_outputs) - self.known_outputs
         self.outputs = dict.fromkeys([*sorted(self.known_outputs), *self.outputs])
 
     async def execute(self, commands: Sequence[Command]) -> CommandFailed | None:
-        """Return why a command has failed, or None."""
+        """Run the commands in order; return why one has failed, or None."""
         self._began_s = steady_s()
         for command in commands:
             self._steps = self._reported_steps = 0
@@ -407,7 +413,7 @@ class TaskCommands(CommandContext):
             except CommandFailed as error:
                 error.parts[:0] = task_files.trouble_with_paths(command)
                 return error
-            except Exception as error:  # an internal error in a command must not end the worker
+            except Exception as error:  # An internal error in a command must not end the worker.
                 log.exception("command %s of task %s", command.name, self._task.uuid)
                 return CommandFailed(
                     f"the command {command.name} failed by an error in flamenco-p2p "
@@ -418,7 +424,7 @@ class TaskCommands(CommandContext):
         return None
 
     async def _run_command(self, command: Command) -> None:
-        """Run a command; again with the processor if the graphics card fails and the job allows it.
+        """Run a command. If the graphics card fails, retry on the processor if the job allows it.
 
         Raises `CommandFailed`.
         """
@@ -441,10 +447,10 @@ class TaskCommands(CommandContext):
         renders = any(one.name == "blender-render" for one in self._task.commands)
         if not renders or not why.has(*LACKS_SOMETHING):
             return needs
-        # Only one series may render the job, so the farm must know that this is the reason.
+        # The job allows only one Blender version, so the farm must learn that it is unfit here.
         return structs.replace(needs or NO_DEVICE_NEED, unfit=(format_version(required.version),))
 
-    # --- for the commands
+    # --- Methods that the commands call.
 
     async def log(self, line: str) -> None:
         await self._reports.log(task_files.real_names(line))
@@ -472,7 +478,7 @@ class TaskCommands(CommandContext):
         self.background.create_task(self._keep_saved(path))
 
     async def preview(self, path: str, frame: str) -> None:
-        with suppress(OSError):  # the frame itself is saved
+        with suppress(OSError):  # The frame itself is saved, so a lost preview does no harm.
             picture = await asyncio.to_thread(keep_file, Path(path))
             self.background.create_task(self._offer_picture(picture, frame))
 
@@ -480,7 +486,7 @@ class TaskCommands(CommandContext):
         self.background.create_task(self._previews.show_range(self._task.uuid, Path(path), shown))
 
     async def _offer_picture(self, picture: Path, frame: str) -> None:
-        """Offer the picture of a frame, which is read now: it may be gone after the task."""
+        """Queue a frame's preview, and count its NaN pixels now: the frame may be deleted soon."""
         invalid = await drives.wait(frame, invalid_share, Path(frame))
         await self._has_begun.wait()
         self._enqueue(picture, invalid)
@@ -497,14 +503,15 @@ class TaskCommands(CommandContext):
         self._enqueue(Path(path))
         if ends_soon:
             return
-        try:  # a restarted worker trusts this file, so it must survive a power failure
+        try:  # A restarted worker trusts this file, so it must survive a power failure.
             await drives.wait(path, flush, path)
         except OSError:
-            return  # the command checks the file itself
+            return  # The command checks its files itself, and reports the error.
         await self._outbox.add_finished_file(self._run_id, path)
 
     def skipped(self, path: str) -> None:
-        self.skipped_frames += path not in self._saved_here  # as by a Blender that failed
+        # A frame does not count as skipped if this task saved it earlier, in a Blender that failed.
+        self.skipped_frames += path not in self._saved_here
         self.outputs[path] = None
 
 

@@ -1,4 +1,4 @@
-"""The table of the tasks that this worker holds.
+"""Start, track and cancel the tasks that this worker holds.
 
 The state machine starts and ends the *present* task. The *reserved* one follows it in the same
 slot. On a machine that one task does not fill, more tasks of the job run *beside* it in further
@@ -40,16 +40,16 @@ RENEW_S: Final = 4.0
 """How often the worker tells the farm that it still counts on its next task."""
 
 CARD_MEMORY_EVERY_S: Final = 5.0
-"""How often the card's memory is read while that matters. Each time starts a program."""
+"""How often the card's memory is read while it matters. Each reading starts a program."""
 
 _WATCH_S: Final = 30
-_PAUSE_S: Final = 3.0  # between questions, if the farm answers at once or not at all
+_PAUSE_S: Final = 3.0  # A worker waits this long between requests if long polling does not work.
 
 _Run = TypeVar("_Run", bound=TaskRun)
 
 
 class TaskRunner:
-    """Runs tasks inside `running`. `programs`: those for the next task."""
+    """Runs the worker's tasks while `running` is entered. The next task will use `programs`."""
 
     def __init__(
         self, farm: WorkerClient, options: WorkerOptions, post: Callable[[Event], None]
@@ -71,15 +71,20 @@ class TaskRunner:
         self._card = SharedCard(self.frames_at_once.step_back)
         self._watches_card = asyncio.Event()
         self._runs: dict[TaskRun, asyncio.Task[bool]] = {}
-        self._present: TaskRun | None = None  # stays after its end
+        self._present: TaskRun | None = None  # The present task stays here after it has ended.
         self._more_slots: dict[int, Slot] = {}
-        self._filling: dict[int, asyncio.Task[None]] = {}  # get tasks for these slots
-        self._beside_of: str | None = None  # the present task, while more are wanted
+        # Each of these fetches tasks for one slot.
+        self._filling: dict[int, asyncio.Task[None]] = {}
+        # This is the present task's id while more tasks are wanted.
+        self._beside_of: str | None = None
         self._spare: asyncio.Task[None] | None = None
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[asyncio.TaskGroup]:
-        """End what a crashed worker has left; yield the group of the tasks; close all Blenders."""
+        """Run the background services, and yield the task group in which the tasks run.
+
+        Programs that a crashed worker has left are ended first. All Blenders are closed at the end.
+        """
         await self._children.kill_orphans()
         async with (
             self.outbox,
@@ -145,14 +150,18 @@ class TaskRunner:
         if self.frames_at_once.watches_card or self._jobs_kept_on_card():
             self._watches_card.set()
         if run.slot is self.slot:
-            if run.purpose.has_left_frames:  # Blender would have to go back for them
+            # After the reserved frames, Blender would have to go back for the rest of the batch.
+            if run.purpose.has_left_frames:
                 self.drop_reserved()
             if reserved := self._reserved():
                 reserved.has_turn.set()
             self._post(state_machine.ProgramsEnded(run.task.uuid))
 
     async def _watch_card_memory(self) -> None:
-        """Tell the rule how full the card is. Not at the end of a frame: it is emptiest then."""
+        """Tell `frames_at_once` regularly how full the card is.
+
+        A timer does this, because the card is emptiest at the end of a frame.
+        """
         while True:
             await self._watches_card.wait()
             await asyncio.sleep(CARD_MEMORY_EVERY_S)
@@ -188,10 +197,10 @@ class TaskRunner:
         try:
             with self.giving_way.watch(run):
                 reported = await run.run()
-        except Exception:  # the next task may succeed
+        except Exception:  # The worker goes on, as the next task may succeed.
             log.exception("task %s failed with an internal error", run.task.uuid)
             return False
-        if run.lacks_device:  # the farm may not know yet what this machine has
+        if run.lacks_device:  # The farm may not know yet which devices this machine has.
             self._post(state_machine.ProgramsChanged())
         return reported
 
@@ -203,7 +212,7 @@ class TaskRunner:
         self._group.create_task(self.slot.resident_blender.close())
         self._group.create_task(self._close_more_slots())
 
-    # --- the present task
+    # --- The present task, which the state machine starts and ends.
 
     def run(self, task: AssignedTask) -> None:
         """Start an assigned task, or continue it if it was reserved."""
@@ -213,10 +222,11 @@ class TaskRunner:
             self._present = reserved
             reserved.confirm(task)
             if reserved.programs_have_ended:
-                self._post(state_machine.ProgramsEnded(task.uuid))  # the first one came too early
+                # The state machine has ignored this event while the task was only reserved.
+                self._post(state_machine.ProgramsEnded(task.uuid))
         else:
             log.info("task %s (%s)", task.name, task.uuid)
-            # A report would complete this attempt with frames of other commands.
+            # If the same attempt now has other commands, its frames so far must not be reported.
             self.drop_reserved(keeps_results=not reserved or reserved.task.attempt != task.attempt)
             self._present = run = self._new_run(TaskRun, task, self.slot)
             self._hold(run, self._group.create_task(self._run_in_first_slot(run)))
@@ -224,7 +234,7 @@ class TaskRunner:
 
     def cancel(self) -> None:
         if self._present is not None:
-            # Not at once: cancelled before its first step, it would never post its end.
+            # This is deferred: a run that is cancelled before its first step never posts its end.
             asyncio.get_running_loop().call_soon(self._cancel, self._present)
 
     async def _run_in_first_slot(self, run: TaskRun) -> bool:
@@ -237,7 +247,7 @@ class TaskRunner:
                 self._post(state_machine.TaskEnded(reported, steady_s() - run.began_s))
         return reported
 
-    # --- the reserved task
+    # --- The reserved task, which begins before the farm has assigned it.
 
     def _reserved(self) -> ReservedRun | None:
         for run, running in self._runs.items():
@@ -264,13 +274,14 @@ class TaskRunner:
         try:
             reported = await self._run_in_first_slot(run)
         finally:
-            renewing.cancel()  # else a worker that stops would wait for it
+            renewing.cancel()  # Otherwise a worker that stops would wait for the renewal.
         if run.stage is not Stage.CONFIRMED:
-            self._post(state_machine.NothingReserved(before.task.uuid))  # so it asks again
+            # The worker then asks again.
+            self._post(state_machine.NothingReserved(before.task.uuid))
         return reported
 
     async def _renew(self, run: ReservedRun, after: str) -> None:
-        """Keep the farm from giving a reserved task to others, and drop it if that has happened."""
+        """Keep renewing a task's reservation; drop the task if the farm has given it to another."""
         await asyncio.sleep(RENEW_S)
         while run is self._reserved():
             with suppress(FarmError):
@@ -279,7 +290,7 @@ class TaskRunner:
             await asyncio.sleep(RENEW_S)
 
     def drop_reserved(self, *, keeps_results: bool = True) -> None:
-        """End the reserved task, if there is one. `keeps_results`: report its finished frames."""
+        """End the reserved task, if any. With `keeps_results`, its finished frames are reported."""
         if run := self._reserved():
             run.stage = Stage.DROPPED
             if keeps_results and run.end_early():
@@ -293,7 +304,7 @@ class TaskRunner:
         if others := dropped - {asyncio.current_task()}:
             await asyncio.wait(others)
 
-    # --- tasks beside the present one
+    # --- Tasks that run in further slots, beside the present task.
 
     @property
     def beside(self) -> dict[str, TaskRun]:
@@ -307,7 +318,7 @@ class TaskRunner:
         self._beside_of = present
         for number in range(1, self.frames_at_once.count):
             if number not in self._filling:
-                # It ends with the present task, or with `running`.
+                # This asyncio task needs no group: `finish_beside` or `running` ends it.
                 self._filling[number] = asyncio.create_task(self._fill_slot(number))  # noqa: TID251
 
     async def _fill_slot(self, number: int) -> None:
@@ -316,7 +327,7 @@ class TaskRunner:
             while (present := self._beside_of) is not None and number < rule.count:
                 slot.card = rule.card_of(number)
                 task = await self._farm.task_beside(present, rule.batch)
-                # The worker may have begun to stop or sleep meanwhile; then the farm takes it back.
+                # If the worker has begun to stop or sleep meanwhile, the farm takes the task back.
                 if task is None or not self._beside_of or not await self._run_beside(task, slot):
                     break
             if number >= rule.count:
@@ -353,7 +364,7 @@ class TaskRunner:
             self._cancel(run)
 
     async def finish_beside(self) -> None:
-        """Get no more such tasks, and wait for the end of the running ones."""
+        """Fetch no more tasks for the further slots, and wait until their running tasks end."""
         self._beside_of = None
         await asyncio.gather(*self._filling.values(), return_exceptions=True)
         await self._close_more_slots()
@@ -365,7 +376,10 @@ class TaskRunner:
 
 
 def _series_of(task: AssignedTask) -> str:
-    """Name the frames whose times can be compared: a probe's differ from those of its job."""
+    """Return a name that tasks with comparable frame times share.
+
+    That is the job, except that its quick probes for a deadline form series of their own.
+    """
     return f"{task.job} {[one.parameters.get(PROBE_PARAMETER) for one in task.commands[:1]]}"
 
 
