@@ -32,7 +32,7 @@ from flamenco_p2p.submit.blend.scan_messages import ANY_JOB
 from flamenco_p2p.wire.submissions import Problem
 
 _IMAGE, _META, _SCENE, _SPEED = 0, 1, 2, 29  # These are Blender's types of strips.
-_SEQUENCE: Final = 2  # An image with this `source` is a sequence of files.
+_IMAGE_SOURCE_SEQUENCE: Final = 2
 _REVERSED: Final = 1 << 7
 _RETIMING: Final = (b"startstill", b"endstill", b"retiming_handle_num")
 _TIMING_PROPERTY: Final = re.compile(r"(frame|cyclic|strobe)\w*$")
@@ -196,7 +196,7 @@ def _strips(blend: Blend, scene: DataBlock) -> Iterator[TextSlot]:
 
 def _images(blend: Blend, blocks: Sequence[DataBlock], first: int, last: int) -> set[TextSlot]:
     heads = (one.head for one in blocks if one.head.code == b"IM")
-    images = {head.addr_old for head in heads if head[b"source"] == _SEQUENCE}
+    images = {head.addr_old for head in heads if head[b"source"] == _IMAGE_SOURCE_SEQUENCE}
     for owner in blocks:
         for piece, targets in blend.links(owner):
             if targets & images and (

@@ -52,7 +52,7 @@ _WITH_OWN_NAMES: Final = (ReferenceKind.FOLDER, ReferenceKind.BESIDE, ReferenceK
 # Only data-blocks of these kinds are reported if a library lacks them. Blender converts or creates
 # other kinds when it opens an old library.
 _STABLE: Final = (b"GR", b"OB", b"MA", b"WO", b"ME", b"NT", b"IM", b"LA", b"CA")
-_RUNS: Final = 16  # A text with this flag runs as a script when the file is opened.
+_TEXT_RUNS_ON_OPEN: Final = 16
 
 
 class ResolvedReference(NamedTuple):
@@ -266,7 +266,7 @@ class DependencyTracer:
                 continue
             is_text = data_block.kind == b"TX"  # Notes and variants may look like paths, too.
             self.scripts.update([data_block.label] * is_text)
-            self.builds_paths |= is_text and bool(data_block.head[b"flags"] & _RUNS)
+            self.builds_paths |= is_text and bool(data_block.head[b"flags"] & _TEXT_RUNS_ON_OPEN)
             relative_to = blendfile if library is None else self._library_path(blend, library)
             for found in self._read(blend, data_block):
                 if isinstance(found, FileReference):

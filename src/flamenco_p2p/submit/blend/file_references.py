@@ -35,11 +35,11 @@ from flamenco_p2p.submit.blend.simulation_zones import ZONE, needs_zone
 # These are flags of a PointCache.
 _BAKED, _ON_DISK, _EXTERNAL, _BESIDE_MAIN_FILE = 1, 64, 512, 2048
 _PACKED_BAKE: Final = 1
-_OWN_FOLDER: Final = 2  # A bake with this flag has its own folder.
+_BAKE_HAS_OWN_FOLDER: Final = 2
 _BAKE_TEMPLATES_VERSION: Final = 503
-_EMITTER: Final = 0  # A particle system of this type is an emitter, and no hair.
+_PARTICLE_EMITTER: Final = 0
 _HAIR_DYNAMICS: Final = 4  # A particle system with this flag simulates its hair.
-_CANVAS: Final = 1  # A Dynamic Paint modifier of this type is a canvas, and no brush.
+_PAINT_CANVAS: Final = 1
 _ACTIVE_SURFACE: Final = 1  # A surface of a Dynamic Paint canvas has this flag if it is active.
 _VERTEX_SURFACE: Final = 1  # Only surfaces of this format have a cache; the others bake images.
 _BAKED_FLUID: Final = 2  # A fluid domain has this cache flag once it is baked.
@@ -128,7 +128,7 @@ def _particles(blend: Blend, system: BlendFileBlock) -> Iterator[Finding]:
     if (
         part is not None
         and blend.structure(part) == b"ParticleSettings"
-        and part[b"type"] == _EMITTER
+        and part[b"type"] == _PARTICLE_EMITTER
     ):
         can_bake = part[b"phystype"] not in PHYSICS_WITHOUT_BAKE.values()
     else:
@@ -139,7 +139,7 @@ def _particles(blend: Blend, system: BlendFileBlock) -> Iterator[Finding]:
 
 def _dynamic_paint(blend: Blend, modifier: BlendFileBlock) -> Iterator[Finding]:
     canvas = blend.follow(modifier, b"canvas")
-    if canvas is None or modifier[b"type"] != _CANVAS:
+    if canvas is None or modifier[b"type"] != _PAINT_CANVAS:
         return
     for surface in list_items(blend, canvas, b"surfaces"):
         if surface[b"flags"] & _ACTIVE_SURFACE and surface[b"format"] == _VERTEX_SURFACE:
@@ -181,7 +181,7 @@ def _node_bakes(blend: Blend, modifier: BlendFileBlock) -> Iterator[Finding]:
             if not bake.get(b"packed", 0) and _simulates(blend, modifier, bake[b"id"]):
                 yield SceneWarning.UNBAKED
             continue
-        has_own_folder = bake[b"flag"] & _OWN_FOLDER
+        has_own_folder = bake[b"flag"] & _BAKE_HAS_OWN_FOLDER
         text = blend.follow(bake, b"directory") if has_own_folder else default_folder
         simulates = _simulates(blend, modifier, bake[b"id"])
         if text is not None:

@@ -35,18 +35,18 @@ from flamenco_p2p.wire.submissions import Problem
 
 _FORMER_ENGINES: Final = (b"", b"BLENDER_RENDER", b"BLENDER_GAME")
 _EEVEE_VERSION: Final = 280
-_GPU: Final = 1  # This is a value of Cycles' setting `device`.
+_CYCLES_DEVICE_GPU: Final = 1
 _OPENIMAGEDENOISE: Final = 4  # This is a value of Cycles' setting `denoiser`.
 _DENOISERS: Final = {_OPENIMAGEDENOISE: (DENOISER,), OPTIX_DENOISER_NUMBER: (OPTIX_DENOISER,)}
 _DENOISES_BY_DEFAULT: Final = 300  # Since Blender 3.0, Cycles denoises by default.
-_CAMERA: Final = 11  # An object of this type is a camera.
+_CAMERA_OBJECT: Final = 11
 _SCENE_STRIP, _SOUND_STRIP = 2, 4
 _STRIP_SHOWS_EDIT: Final = 1 << 30  # With this flag, a scene strip shows that scene's sequencer.
 _TEXTURE_CACHE_VERSION: Final = 502
 _USE_TEXTURE_CACHE, _GENERATE_TEXTURE_CACHE = 1 << 22, 1 << 23
 _USE_BORDER, _CROP = 512, 2048
 _VIDEO, _MULTILAYER = 24, 28  # These are Blender's numbers for two file formats.
-_SEQUENCE: Final = 2  # An image with this `source` is a sequence of files.
+_IMAGE_SOURCE_SEQUENCE: Final = 2
 
 
 def scene_problems(blend: Blend, address: int) -> Iterator[Problem]:
@@ -134,7 +134,7 @@ def _own_device_need(blend: Blend, scene: DataBlock) -> DeviceNeed:
     if engine != CYCLES:
         return DeviceNeed(features=(engine,) if engine else ())
     settings = _cycles_settings(blend, scene.head)
-    gpu = settings.get(b"device") == _GPU
+    gpu = settings.get(b"device") == _CYCLES_DEVICE_GPU
     number = settings.get(b"denoiser", _OPENIMAGEDENOISE)
     denoiser = _DENOISERS.get(number, ()) if _uses_denoiser(blend, scene, settings) else ()
     osl = (OSL,) if gpu and settings.get(b"shading_system") else ()
@@ -199,7 +199,9 @@ def _view_facts(blend: Blend, scene: DataBlock, visited: set[int]) -> Iterator[S
 def _camera_names(blend: Blend, scene: DataBlock) -> list[str]:
     objects = (blend.data_blocks[one] for one in sorted(blend.dependencies_of(scene)))
     return sorted(
-        one.title for one in objects if one.head.code == b"OB" and one.head[b"type"] == _CAMERA
+        one.title
+        for one in objects
+        if one.head.code == b"OB" and one.head[b"type"] == _CAMERA_OBJECT
     )
 
 
@@ -236,7 +238,7 @@ def _earlier_results(blend: Blend, scene: DataBlock) -> Iterator[str]:
             saved.update(_without_number(blend, start + end) for end in ends or [b""])
     for node in compositor.nodes(blend, scene, b"CompositorNodeImage"):
         image = blend.data_blocks.get(node[b"id"])
-        if image is None or image.is_linked or image.head[b"source"] != _SEQUENCE:
+        if image is None or image.is_linked or image.head[b"source"] != _IMAGE_SOURCE_SEQUENCE:
             continue
         path = image.head[b"name"]
         if _without_number(blend, path.rpartition(b".")[0]) in saved:

@@ -17,11 +17,10 @@ _IMPORT: Final = re.compile(
 _LITERAL: Final = re.compile(rb"""([\"'])((?:(?!\1)[^\\\n])+)\1""")
 # A script's `render.filepath` is skipped: files there are earlier results, and no inputs.
 _OUTPUT_PATH: Final = re.compile(rb"""\brender\.filepath\s*=\s*[rf]?(["'])//[^"'\n]*\1""")
-_FRAMES: Final = "render"  # Jobs save their frames into this folder by default.
+_DEFAULT_OUTPUT_FOLDER: Final = "render"
 _FOLDER_NAME: Final = re.compile(r"\w[\w -]*(?:/[\w -]+)*")
 _FILE_NAME: Final = re.compile(r"(?:[A-Za-z]:/)?[^:*?<>|]*\.[A-Za-z]\w{0,7}")
-# This matches the patterns that scripts pass to `glob`.
-_WILDCARDS: Final = re.compile(r"\w[\w /-]*(?:/\*|\*[\w /*-]*\.[A-Za-z]\w{0,7})")
+_GLOB_PATTERN: Final = re.compile(r"\w[\w /-]*(?:/\*|\*[\w /*-]*\.[A-Za-z]\w{0,7})")
 
 
 def guessed_files(code: bytes) -> Iterator[FileReference]:
@@ -30,11 +29,11 @@ def guessed_files(code: bytes) -> Iterator[FileReference]:
         yield FileReference(path, sure=False)
     for match in _LITERAL.finditer(_OUTPUT_PATH.sub(b"", code)):
         path = match[2].decode(errors="surrogateescape")
-        if (path.startswith("//") and path.strip("/")) or _WILDCARDS.fullmatch(path):
+        if (path.startswith("//") and path.strip("/")) or _GLOB_PATTERN.fullmatch(path):
             yield FileReference(path, ReferenceKind.BUILT, sure=False)
         elif _FILE_NAME.fullmatch(path):
             yield FileReference(path, sure=False)
-        elif _FOLDER_NAME.fullmatch(path) and path != _FRAMES:
+        elif _FOLDER_NAME.fullmatch(path) and path != _DEFAULT_OUTPUT_FOLDER:
             yield FileReference(f"{path}/", ReferenceKind.BUILT, sure=False)
 
 

@@ -29,7 +29,7 @@ from flamenco_p2p.wire.frame_explanations import ChangedBlock, FrameExplanation,
 
 _MOST_VERSIONS: Final = 20
 _MOST_BLOCKS: Final = 10
-_MOST_CHANGES: Final = 4  # At most this many changes are named for each data-block.
+_MOST_CHANGES_PER_BLOCK: Final = 4
 _OTHER_CAUSES: Final = (
     "The farm renders some unchanged frames as a check, and all of them if a check fails. It also "
     "renders a frame whose old file is missing or retouched, or that it had no time to compare."
@@ -119,7 +119,9 @@ class FrameQuestion:
         changed = changed_blocks(before.lines, after.lines)
         blocks = (
             ChangedBlock(
-                name=name, changes=(*some[:_MOST_CHANGES],), more=len(some[_MOST_CHANGES:])
+                name=name,
+                changes=(*some[:_MOST_CHANGES_PER_BLOCK],),
+                more=len(some[_MOST_CHANGES_PER_BLOCK:]),
             )
             for name, some in changed[:_MOST_BLOCKS]
         )
