@@ -24,7 +24,10 @@ from flamenco_p2p.store.reads.videos import VideoReads
 
 
 class ManagerContext(Struct, frozen=True, kw_only=True):
-    """A node has one of each. `nodes`: all members, and whether they are up."""
+    """The services that all parts of the manager share. A node has one of each.
+
+    `nodes` returns all members of the farm, and whether they are up.
+    """
 
     proposer: Proposer
     reads: FarmReads
@@ -39,7 +42,10 @@ class ManagerContext(Struct, frozen=True, kw_only=True):
 
 @dataclass(eq=False)
 class ManagerPart:
-    """A part that works with the context. Its further fields name the other parts that it needs."""
+    """The base of the manager's parts, which gives them the shared services as attributes.
+
+    A subclass lists the other parts that it needs as further fields.
+    """
 
     _context: ManagerContext
 

@@ -1,9 +1,9 @@
-"""Progress, last sightings and log lines, which change too often to be replicated.
+"""Sends members what changes too often to be replicated: progress, last sightings and log lines.
 
-Twice a second while tasks run, else once a second, the manager sends its changes to all members in
-one bounded message. No decision depends on them. In case a message was lost, all is sent again
-within ten seconds, except log lines: a reader who follows a log on a member may miss some, but the
-log itself is complete.
+The manager sends its changes to all members in one bounded message, twice a second while tasks run
+and otherwise once a second. No decision depends on them. In case a message was lost, everything
+except log lines is sent again within ten seconds. So a reader who follows a log on a member may
+miss some lines, but the log itself is complete.
 """
 
 from __future__ import annotations
@@ -32,10 +32,11 @@ BUSY_INTERVAL_S = 0.5
 IDLE_INTERVAL_S = 1.0
 FULL_MESSAGE_EVERY = 10
 JOINS_IN_ROUNDS = 3
-SEEN_RESOLUTION_MS = 2000  # smaller changes are not sent
+SEEN_RESOLUTION_MS = 2000  # Smaller changes of when a worker was last seen are not sent.
 MAX_ACTIVITY_LENGTH = 500
 
-# Limits of one message. What does not fit is sent with the next one, except log lines.
+# These values limit the size of one message. What does not fit is sent with the next message,
+# except log lines.
 MAX_MESSAGE_BYTES = 192 * 1024
 MAX_LOG_BYTES = 48 * 1024
 SEEN_BYTES = 30
@@ -49,7 +50,7 @@ STALL_BYTES = 220
 
 @dataclass
 class _Sent:
-    """What the members know, unless they have missed a message."""
+    """What the manager has already sent to the members, so that it can send only changes."""
 
     status: FarmStatus | None = None
     seen: dict[WorkerId, int] = field(default_factory=dict)
@@ -110,11 +111,13 @@ class EphemeralState(ManagerPart):
 
     def next_message(self) -> bytes | None:
         before, self._online = self._online, {one.id for one in self._nodes() if one.online}
-        if self._online - before:  # send everything again once the new node has joined
+        # A node has come online, so everything is sent again in a few rounds, when it has joined.
+        if self._online - before:
             self._round = max(
                 self._round % FULL_MESSAGE_EVERY, FULL_MESSAGE_EVERY - JOINS_IN_ROUNDS
             )
-        if self._round % FULL_MESSAGE_EVERY == 0:  # a member may have missed a message
+        # Everything is sent again from time to time, as a member may have missed a message.
+        if self._round % FULL_MESSAGE_EVERY == 0:
             self._thumbnails_to_resend, self._sent = self._sent.thumbnails, _Sent()
         self._round += 1
         room = MAX_MESSAGE_BYTES
@@ -174,7 +177,7 @@ class EphemeralState(ManagerPart):
         )
 
     def _take_stalls(self, room: int) -> tuple[events.StallsReported, ...]:
-        """Remove and return the oldest reports that fit into so many bytes."""
+        """Remove and return the oldest reports of stalled transfers that fit into `room` bytes."""
         taken = []
         for node, report in list(self._stalls.items()):
             room -= STALL_BYTES * (1 + len(report.stalls))
@@ -183,7 +186,7 @@ class EphemeralState(ManagerPart):
         return tuple(taken)
 
     def wake(self, cards: tuple[NetworkCard, ...]) -> None:
-        """Let all members wake the machines with these cards."""
+        """Let all members send wake-up calls to the machines with these network cards."""
         self._wake_machines(cards)
         message = EphemeralBatch(self._housekeeping.status, wake=cards, absent=self._sent_absent)
         self._publish(encode_ephemeral_state(message))
@@ -191,7 +194,7 @@ class EphemeralState(ManagerPart):
     # --- on a member
 
     def receive(self, data: bytes) -> None:
-        """Apply a message of the manager; ignore one that cannot be decoded."""
+        """Apply a message of the manager, or ignore it if it cannot be decoded."""
         message = decode_ephemeral_state(data)
         if message is None or self.is_managing:
             return
@@ -215,10 +218,11 @@ class EphemeralState(ManagerPart):
         leases = self._claims.leases_of(progress.worker)
         lease = next((one for one in leases if one.attempt == progress.attempt), None)
         if lease is None:
-            return []  # the lease ended here already, or is about to begin
+            return []  # On this node, the lease has already ended or has not begun yet.
         lease.last_report_ms, lease.activity = progress.touched_ms, progress.activity
         steps = min(max(0, progress.steps_done), lease.steps_total)
-        # This node may have started, or got the farm's data, long after the task began.
+        # The manager's run time counts, as this node may have learned of the task long after it
+        # began.
         is_timed = progress.ran_ms is not None and lease.suspended_ms is None
         started_ms = clock.now_ms() - (progress.ran_ms or 0) if is_timed else lease.started_ms
         if is_older := started_ms < lease.started_ms - START_RESOLUTION_MS:

@@ -1,7 +1,7 @@
-"""Runs the manager's periodic checks. Looking again heals what a missed event has left behind.
+"""Runs the manager's periodic checks, which also repair what a missed event has left behind.
 
-They run one after the other, on one timer, as an idle node's wake-ups cost more than its checks.
-If one hangs, the next round begins without it.
+The checks run one after the other on one timer, as an idle node's wake-ups cost more than its
+checks. If a check hangs, the next round begins without it.
 """
 
 from __future__ import annotations
@@ -31,9 +31,10 @@ REQUEST_RETENTION_MS: Final = 24 * 60 * 60 * 1000
 
 @dataclass(eq=False)
 class Check:
-    """Periodic work: `run` gets the time, in each round or `every_s`.
+    """A piece of periodic work. `run` is called with the present time in milliseconds.
 
-    `rest`: it also waits for so many times as long as it took.
+    It runs in each round, or at most every `every_s` seconds. It also waits for `rest` times the
+    duration of its last run, so that a slow check cannot occupy the node.
     """
 
     run: Callable[[int], Awaitable[None]]
@@ -55,7 +56,7 @@ class Check:
 
 
 class Housekeeping(ManagerPart):
-    """Runs the checks of the present term, removes old things, and tells the farm's `status`."""
+    """Runs the periodic checks, deletes expired data, and publishes the farm's `status`."""
 
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
@@ -82,7 +83,7 @@ class Housekeeping(ManagerPart):
                 await overdue.wait()
 
     async def _run_rounds(self, overdue: asyncio.Event) -> None:
-        """Run rounds until one takes too long; another task goes on then."""
+        """Run rounds of checks until one takes too long; `overdue` then starts a new task."""
         while not overdue.is_set():
             self.handle_clock_jump(now_ms := clock.now_ms())
             timer = asyncio.get_running_loop().call_later(ROUND_INTERVAL_S, overdue.set)
@@ -91,10 +92,10 @@ class Housekeeping(ManagerPart):
             await clock.aligned_sleep(ROUND_INTERVAL_S)
 
     def handle_clock_jump(self, now_ms: int) -> None:
-        """Restart all timers if this machine slept or its clock was set.
+        """Restart all timers if this machine has slept or its clock was set.
 
-        Then the time that passed says nothing about workers. Nor about what is old enough to be
-        deleted: many clocks are wrong for some seconds after the start.
+        The time that has passed then says nothing about workers. The deletion of old data is
+        postponed, too, since many clocks are wrong for some seconds after a machine's start.
         """
         if not 0 <= now_ms - self._last_round_ms <= MAX_ROUND_GAP_MS:
             self._live_state.restart_all_timers(now_ms)
@@ -111,7 +112,8 @@ class Housekeeping(ManagerPart):
     async def _delete_expired(self, now_ms: int) -> None:
         """Abandon unfinished submissions; permanently delete jobs that were deleted long ago."""
         ahead_s = (one.clock_ahead_s for one in self._nodes() if one.clock_ahead_s is not None)
-        agreed_ms = agreed_time_ms(now_ms, ahead_s)  # this clock may be ahead
+        # This node's clock may be ahead, and would then delete things too early.
+        agreed_ms = agreed_time_ms(now_ms, ahead_s)
         for job in await self._reads.unfinished_jobs():
             if not job.complete and agreed_ms - job.updated_ms > INCOMPLETE_JOB_TIMEOUT_MS:
                 await self._proposer.propose(AbandonJob(job=job.id))
@@ -122,7 +124,11 @@ class Housekeeping(ManagerPart):
         await self._proposer.propose(ForgetRequests(before=before_ms << 16))
 
     async def _delete_logs(self, _now_ms: int) -> None:
-        """Any node may have logs of a removed job, and the manager may have got further lines."""
+        """Delete this node's logs of removed jobs.
+
+        Any node may have such logs, and the manager may have received further lines after it
+        deleted them.
+        """
         while self._removed:
             await self._logs.delete_job(self._removed.pop())
 

@@ -66,7 +66,7 @@ MAX_LEFT_EARLY: Final = 200
 MAX_PAST_TRANSFERS: Final = 200
 
 BETWEEN_TASKS_MS: Final = 3000
-"""For this long after its last task, a worker still counts as at work: it gets the next one soon.
+"""For this long after its last task, a worker still counts as at work on that task's job.
 
 Otherwise jobs would change between rendering and waiting with every frame.
 """
@@ -77,31 +77,44 @@ class LiveState:
         self._reads, self._is_paused = reads, is_paused
         self._wake_ups = wake_ups
         self.workers: dict[WorkerId, Worker] = {}
-        self._departed: dict[WorkerId, Worker] = {}  # temporary ones; the oldest first
+        # These temporary workers have left, the oldest first.
+        self._departed: dict[WorkerId, Worker] = {}
         self.tags: dict[TagId, Tag] = {}
         self.claims = Claims()
-        self.absent: Mapping[WorkerId, Absence] = {}  # see `workers/presence`
+        self.absent: Mapping[WorkerId, Absence] = {}  # `workers/presence` keeps this up to date.
         self.absent_since_ms: Mapping[WorkerId, int] = {}
-        self.unheard: set[WorkerId] = set()  # they had tasks at the start, and may be long gone
-        self.were_asleep: set[WorkerId] = set()  # until they fell silent
+        # These workers had tasks when this node started, but have not reported since, and may be
+        # long gone.
+        self.unheard: set[WorkerId] = set()
+        self.were_asleep: set[WorkerId] = set()  # These workers were asleep when they fell silent.
         self.responding: Set[NodeId | None] = frozenset()
-        self.is_disconnected = False  # this machine has no network; see `missing_nodes`
-        self.is_firewalled = False  # its own firewall may be why the others are silent
-        self.turned_off: Mapping[NodeId | None, WhenDone] = {}  # as the queue was done
+        self.is_disconnected = False  # True if this machine has no network; see `missing_nodes`.
+        # True if this machine's firewall may be why the other nodes are silent.
+        self.is_firewalled = False
+        # These nodes have turned off or gone to sleep because the queue was done.
+        self.turned_off: Mapping[NodeId | None, WhenDone] = {}
         self.seen_ms: dict[WorkerId, int] = {}
         self.availability: dict[WorkerId, Availability] = {}
-        self.submitters: set[str] = set()  # the `submitter_name` of all jobs
+        self.submitters: set[str] = set()  # This holds the `submitter_name` of every job.
         self.jobs: dict[JobId, Job] = {}
         self.waiting_jobs = WaitingJobs(self.title)
         self.versions = JobVersions()
-        self.awaited_transfers: Mapping[JobId, AwaitedTransfers] = {}  # see `files/transfer_watch`
-        self.past_transfers = deque[JobId](maxlen=MAX_PAST_TRANSFERS)  # jobs that awaited some
-        self.gains: dict[str, float] = {}  # of faster settings, by `scene_key`; the oldest first
-        self._states = Counter[JobState]()  # of the jobs, as if nobody worked on them
-        self._failed: dict[JobId, int] = {}  # jobs that need attention, and since when
-        self._steps: dict[JobId, tuple[int, int]] = {}  # of its running tasks: steps and frames
-        self._last_task: dict[WorkerId, tuple[JobId, int]] = {}  # of idle workers: job, its end
-        self._left_early = deque[tuple[JobId, int]](maxlen=MAX_LEFT_EARLY)  # for another job; when
+        # `files/transfer_watch` keeps this up to date.
+        self.awaited_transfers: Mapping[JobId, AwaitedTransfers] = {}
+        # These jobs have lately stopped waiting for transfers.
+        self.past_transfers = deque[JobId](maxlen=MAX_PAST_TRANSFERS)
+        # This holds the measured gains of faster settings by `scene_key`, the oldest first.
+        self.gains: dict[str, float] = {}
+        # This counts the jobs by their state, as if no worker were at work on them.
+        self._states = Counter[JobState]()
+        # This holds when each failed job that still needs attention has ended.
+        self._failed: dict[JobId, int] = {}
+        # This holds the steps and the frames that each job's running tasks have finished.
+        self._steps: dict[JobId, tuple[int, int]] = {}
+        # For each idle worker, this holds the job of its last task, and when that task ended.
+        self._last_task: dict[WorkerId, tuple[JobId, int]] = {}
+        # Each entry is a job that a worker has left for another job, and the time of that change.
+        self._left_early = deque[tuple[JobId, int]](maxlen=MAX_LEFT_EARLY)
 
     async def load(self, now_ms: int) -> None:
         """Load the present state. No events may arrive meanwhile."""
@@ -123,12 +136,16 @@ class LiveState:
         for lease in await self._reads.leases():
             self.on_event(lease)
         self.unheard = {lease.worker for lease in self.claims.leases.values()}
-        self.reset_timeouts(now_ms)  # timeouts begin with the start of this node
+        # Timeouts count from now, as this node has not been listening before.
+        self.reset_timeouts(now_ms)
 
     # --- queries
 
     def worker(self, worker_id: WorkerId) -> Worker:
-        """Return a worker. Raises `NotAllowed` if there is none: then its password is worthless."""
+        """Return a worker.
+
+        Raises `NotAllowed` for an unknown worker, so that it registers again.
+        """
         if (worker := self.workers.get(worker_id)) is None:
             raise NotAllowed(
                 "The farm does not know this worker.",
@@ -137,7 +154,7 @@ class LiveState:
         return worker
 
     def named_worker(self, worker_id: WorkerId) -> Worker | None:
-        """Return a worker for the history of tasks: also a temporary one that has left lately."""
+        """Return a worker to name in a task's history, even a temporary one that has left."""
         return self.workers.get(worker_id) or self._departed.get(worker_id)
 
     def with_current_steps(self, job: Job) -> Job:
@@ -164,11 +181,11 @@ class LiveState:
         return self.availability.get(worker) or Availability()
 
     def responding_workers(self) -> list[Worker]:
-        """Return the workers whose stored status still holds."""
+        """Return the workers that are not absent, so that their stored status can be believed."""
         return [one for one in self.workers.values() if one.id not in self.absent]
 
     def repeated_tasks(self) -> set[TaskKey | None]:
-        """Return the tasks at which a machine that responds makes a second attempt."""
+        """Return the tasks at which a responding machine is making a second attempt."""
         present = self.availability.keys() - self.absent.keys()
         return {self.availability[one].second_attempt for one in present}
 
@@ -239,7 +256,7 @@ class LiveState:
     # --- summaries for people
 
     def at_work(self, now_ms: int) -> dict[JobId, set[WorkerId]]:
-        """Return which workers are at work on each job; not absent ones, nor those that wait."""
+        """Return the workers at work on each job, except absent, suspended or stalled workers."""
         at_work: dict[JobId, set[WorkerId]] = {}
         for lease in self.claims.leases.values():
             if lease.suspended_ms is None:
@@ -255,7 +272,11 @@ class LiveState:
         return {job: there for job, all_ in at_work.items() if (there := all_ - self.absent.keys())}
 
     def left_by_workers(self, after_ms: int, until_ms: int) -> set[JobId]:
-        """Return the jobs on which workers stopped to be at work in this time, without an event."""
+        """Return the jobs that have lost a worker in this period without an event of their own.
+
+        A worker counts as at work for a moment after its last task, and no event marks the end of
+        that moment.
+        """
         early = {job for job, at_ms in self._left_early if after_ms <= at_ms <= until_ms}
         return early | {
             job
@@ -286,7 +307,7 @@ class LiveState:
             yield current, self.waiting_jobs.explain(current, summary)
 
     def facts(self, jobs: Iterable[Job]) -> Iterator[JobFacts]:
-        """Yield what is known about jobs without reads."""
+        """Yield the facts about each job that are known without reading the database."""
         at_work = self.at_work(clock.now_ms())
         for job, summary in self.with_summaries(jobs):
             reason = self.waiting_jobs.reason(job) if summary.waits_for else None
@@ -304,7 +325,7 @@ class LiveState:
             )
 
     def _obstacle(self, job: Job, machines: int) -> Obstacle | None:
-        """Return why a job waits until somebody does something."""
+        """Return what keeps a job from all workers until a person acts; None if nothing does."""
         if machines or not job.tally.ready or not is_schedulable(job) or job.is_deleted:
             return None
         return obstacle(job, self.workers.values())
@@ -316,7 +337,7 @@ class LiveState:
         for job_id, workers in self.at_work(clock.now_ms()).items():
             job = self.jobs.get(job_id)
             if job is None or job.is_deleted:
-                continue  # its last task has just ended, or is about to be canceled
+                continue  # The job's last task has just ended, or is about to be canceled.
             state = job_state(job, len(workers))
             states[job_state(job, 0)] -= 1
             states[state] += 1
@@ -343,9 +364,9 @@ class LiveState:
         self.unheard.discard(worker)
 
     def update_availability(self, worker: WorkerId, present: Availability, now_ms: int) -> bool:
-        """Note for whom a worker renders; return whether that is new.
+        """Note which jobs a worker accepts and which tasks it suspends; return if that is new.
 
-        The time for which a task was held does not count as its run time.
+        The time for which a task was suspended does not count as its run time.
         """
         for lease in self.claims.leases_of(worker):
             if lease.task in present.held:
@@ -359,7 +380,7 @@ class LiveState:
         return is_new
 
     def add_gains(self, gains: Mapping[str, float]) -> list[events.Event]:
-        """Note what settings gain in scenes; return the events that show it."""
+        """Note the measured gains of faster settings; return events for the affected jobs."""
         new = {scene: gain for scene, gain in gains.items() if self.gains.get(scene) != gain}
         if not new:
             return []
@@ -428,7 +449,8 @@ class LiveState:
                     refresh
                     or before is None
                     or not is_schedulable(before)
-                    or before.spec != job.spec  # other workers may suit it, as after a repair
+                    # Other workers may suit a changed job, for example after a repair.
+                    or before.spec != job.spec
                 )
                 if self.waiting_jobs.update(job) or (is_schedulable(job) and is_new_work):
                     self._wake_ups.wake(WORK_AVAILABLE)
@@ -436,7 +458,8 @@ class LiveState:
                 self._remove_job(job_id)
             case events.LevelRaised(level=level):
                 self.versions.follow_level(level)
-            case events.TasksReady() | events.SettingsChanged():  # which may end a pause
+            # A changed setting may have ended the pause of the whole farm.
+            case events.TasksReady() | events.SettingsChanged():
                 self._wake_ups.wake(WORK_AVAILABLE)
 
     def _update_lease(self, event: events.TaskLeaseChanged) -> None:
@@ -452,7 +475,8 @@ class LiveState:
             if 0 < event.started_ms < lease.started_ms:
                 lease.unseen_ms = lease.started_ms - event.started_ms
                 lease.started_ms = event.started_ms
-            if event.task in self.availability_of(event.worker).held:  # it is resumed after a merge
+            # A task that a merge gives back to its worker may already be suspended there.
+            if event.task in self.availability_of(event.worker).held:
                 lease.suspended_ms = clock.now_ms()
             if (last := self._last_task.pop(event.worker, None)) and last[0] != event.task.job:
                 self._left_early.append((last[0], clock.now_ms()))
@@ -473,7 +497,8 @@ class LiveState:
         else:
             self.workers[worker.id] = worker
             is_news = before is None or before.status_set_ms != worker.status_set_ms
-            if is_news and worker.status is WorkerStatus.AWAKE:  # perhaps to another manager
+            # The worker has just reported, though perhaps to another manager.
+            if is_news and worker.status is WorkerStatus.AWAKE:
                 self.seen_ms[worker.id] = clock.now_ms()
         self._wake_ups.wake(worker.id)
 
@@ -508,13 +533,19 @@ class LiveState:
             self._count_state(job, 1)
 
     def _count_state(self, job: Job, change: int) -> None:
-        """Count a job in `_states`: going through all jobs for each message would take long."""
+        """Adjust the count of jobs in a job's state by `change`.
+
+        The counts are kept because going through all jobs for each message would take long.
+        """
         if not job.is_deleted:
             self._states[job_state(job, 0)] += change
 
 
 class WakeUps:
-    """Wakes requests that wait for one of several names; each then looks for what has changed."""
+    """Wakes long-polling requests that wait for a name, such as a worker's id.
+
+    A wake-up carries no data, so each request looks for itself what has changed.
+    """
 
     def __init__(self) -> None:
         self._waiting: defaultdict[Hashable, set[asyncio.Event]] = defaultdict(set)
@@ -527,12 +558,12 @@ class WakeUps:
             event.set()
 
     def shut_down(self) -> None:
-        """End all waiting, now and later: the node stops."""
+        """End all present and future waiting, because the node stops."""
         self.is_shut_down = True
         self._wake_all()
 
     def suspend(self) -> None:
-        """End all waiting with `NotManager`, now and until `resume`: another node manages."""
+        """End all waiting with `NotManager` until `resume`, as this node no longer manages."""
         self.is_suspended = True
         self.terms_ended += 1
         self._wake_all()
@@ -546,7 +577,7 @@ class WakeUps:
 
     @contextmanager
     def subscribe(self, names: Collection[Hashable]) -> Iterator[Waiter]:
-        """Yield a waiter that misses no wake-up from now on."""
+        """Yield a waiter for these names, which misses no wake-up from now on."""
         event = asyncio.Event()
         for name in names:
             self._waiting[name].add(event)
@@ -566,9 +597,10 @@ class Waiter:
     _terms_ended: int
 
     async def wait(self, seconds: float) -> bool:
-        """Return True when woken, False after so many seconds; can be called again.
+        """Wait for a wake-up; return True if one came, and False after `seconds`.
 
-        False at once when the node stops. Raises `NotManager` when its term has ended.
+        Returns False at once when the node stops, and raises `NotManager` when the manager's term
+        has ended. It can be called repeatedly.
         """
         if not self._wake_ups.is_shut_down and not self._wake_ups.is_suspended:
             if not await clock.wait_for(self._event, seconds):
@@ -581,6 +613,9 @@ class Waiter:
         return True
 
     async def wait_until(self, deadline_s: float) -> bool:
-        """As `wait`, by the steady clock; after the deadline, even a wake-up does not count."""
+        """Wait for a wake-up until an instant of the steady clock; return whether one came.
+
+        After the deadline the result is False, even if a wake-up is pending.
+        """
         remaining_s = deadline_s - clock.steady_s()
         return remaining_s > 0 and await self.wait(remaining_s)

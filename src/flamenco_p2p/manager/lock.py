@@ -1,4 +1,4 @@
-"""The manager's part of the lock: locking, admitting, removing, and the pending applicants."""
+"""The manager's part of a locked farm: locking, admitting and removing machines, and applicants."""
 
 from __future__ import annotations
 
@@ -26,17 +26,21 @@ MAX_LINKS: Final = 1000
 _LINK_KEY_BYTES: Final = 16
 
 GONE_AFTER_S: Final = 30.0
-ASK_AGAIN_S: Final = 8.0  # an applicant may first try the machine of the former manager
+# A new manager waits this long for applicants, which may first try the former manager's machine.
+ASK_AGAIN_S: Final = 8.0
 MAX_WAITING: Final = 500
 MAX_WAITING_PER_ADDRESS: Final = 16
 MAX_CODES: Final = 10
 MAX_WRONG_CODES: Final = 20
 
 ProofsOf = Callable[[str], rules.CodeProofs]
-"""Returns the proofs of a code for the connection on which it came. Blocks."""
+"""Computes the proofs of knowing a code, for the connection of the present request. This blocks."""
 
 ABSENT_ROUNDS: Final = 60
-"""Of a second each. A node needs some to connect after its admission, or to a new manager."""
+"""A temporary node loses its key after it was absent for this many rounds of a second each.
+
+A node needs some seconds to connect after its admission, or to reach a new manager.
+"""
 
 
 class AccessChanges(ManagerPart):
@@ -45,7 +49,8 @@ class AccessChanges(ManagerPart):
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
         self._locking = asyncio.Lock()
-        self._absent: dict[bytes, int] = {}  # for how many rounds, by temporary key
+        # This counts, by its key, for how many rounds each temporary node has been absent.
+        self._absent: dict[bytes, int] = {}
 
     async def access(self) -> Access:
         return rules.parse_access(await self._reads.settings())
@@ -57,10 +62,11 @@ class AccessChanges(ManagerPart):
         return access
 
     async def members(self) -> dict[bytes, AdmittedMachine]:
-        """Return the machines that a lock would admit now, by key."""
+        """Return the machines that would be admitted if the farm were locked now, by their keys."""
         (_, recorded, _), access = await self._reads.identity(), await self.access()
         nodes = {node: (name, key, False) for node, name, key in recorded if not is_removed(key)}
-        # Temporary nodes are never recorded, and others only a moment after they have joined.
+        # Online nodes are added, as temporary nodes are never recorded, and other nodes only a
+        # moment after they have joined.
         nodes |= {
             one.id: (one.name, one.public_key, one.temporary)
             for one in self._nodes()
@@ -75,7 +81,11 @@ class AccessChanges(ManagerPart):
         }  # fmt: skip
 
     async def lock(self, own_key: bytes, seen: Collection[str] | None, name: str) -> None:
-        """Lock the farm `name`. `seen`: the keys that a person has agreed to. Raises `Conflict`."""
+        """Lock the farm under the name `name`, admitting its present machines.
+
+        `seen` are the keys of the machines that a person has agreed to, or None for all. Raises
+        `Conflict` if another machine has joined since.
+        """
         async with self._locking:
             if (await self.access()).locks:
                 return
@@ -93,12 +103,18 @@ class AccessChanges(ManagerPart):
             await self._change(values, "locked")
 
     async def unlock(self, locks: Collection[str], key: bytes) -> None:
-        """End these locks, as asked on the machine with this key."""
+        """Unlock the farm by ending these locks.
+
+        `key` names the machine on which that was requested.
+        """
         if locks:
             await self._change(rules.unlocking(locks, key), "unlocked")
 
     async def admit(self, key: bytes, machine: AdmittedMachine, deed: str = "admitted") -> None:
-        """Let a machine in. `deed`: for the journal."""
+        """Admit a machine to the locked farm.
+
+        `deed` is the word that the journal records for this.
+        """
         access = await self.locked_access()
         await self._change(rules.admitting(access.locks, key, machine), deed, machine.name)
 
@@ -108,7 +124,7 @@ class AccessChanges(ManagerPart):
             await self._change(rules.removing(access.locks, key), "locked-out", machine.name)
 
     async def add_link(self, name: str, role: LinkRole) -> tuple[str, str]:
-        """Return the id and the key of a new link."""
+        """Create an access link, and return its id and its secret key."""
         access, name = await self.locked_access(), printable_name(name)
         if not name:
             raise Refused("A link needs a name.", remedy="Name the person or program it is for.")
@@ -141,7 +157,10 @@ class AccessChanges(ManagerPart):
             await self._change(rules.using(access.locks, link, clock.now_ms()))
 
     async def expire_temporary_keys(self) -> None:
-        """Do one round. A node that is only silent keeps its key while its worker is listed."""
+        """Withdraw the keys of temporary nodes that have been gone for a while. Call each round.
+
+        A node that is only silent keeps its key for as long as its worker is listed.
+        """
         access = self._settings.access
         temporary = {key: one.node for key, one in access.machines.items() if one.temporary}
         if not temporary:
@@ -170,7 +189,10 @@ def printable_name(name: str) -> str:
 
 
 class Applicant(Struct, kw_only=True):
-    """A node with its `machine`, or else one of Flamenco's workers. `admitted`: None: undecided."""
+    """A node or one of Flamenco's workers that asks to join a locked farm.
+
+    Only a node has a `machine`. `admitted` is None until a person has decided.
+    """
 
     name: str
     address: str
@@ -181,24 +203,29 @@ class Applicant(Struct, kw_only=True):
 
 class Code(Struct, kw_only=True):
     until_s: float
-    outside: bool  # it is for a remote machine
-    wrong: int = 0  # guesses since it was made
-    used_by: bytes | None = None  # this key may send it again, if the answer was lost
+    outside: bool  # True if the code is for a machine outside the farm's network.
+    wrong: int = 0  # This counts the wrong guesses since the code was made.
+    # The machine with this key has used the code, and may send it again if the answer was lost.
+    used_by: bytes | None = None
 
 
 class WaitingRoom:
-    """Applicants and codes. Only in memory: applicants ask again, and a new code is one click."""
+    """Holds the machines that ask to join a locked farm, and the valid invitation codes.
+
+    Both are only in memory, since applicants ask again, and a new code takes one click.
+    """
 
     def __init__(self, *, takes_over: bool = False) -> None:
-        """`takes_over`: a former manager may have had applicants."""
+        """Start empty. `takes_over` says that a former manager may have had applicants."""
         self._applicants: dict[str, Applicant] = {}
         self._codes: dict[str, Code] = {}
-        self._checking = asyncio.Lock()  # strangers get one core at most
+        # Proofs are checked one at a time, so that strangers can occupy one core at most.
+        self._checking = asyncio.Lock()
         self._complete_s = clock.steady_s() + ASK_AGAIN_S * takes_over
 
     @property
     def is_complete(self) -> bool:
-        """Whether everybody who waits has had the time to ask this manager."""
+        """Whether all applicants have had the time to ask this manager since it took over."""
         return clock.steady_s() >= self._complete_s
 
     def waiting(self) -> dict[str, Applicant]:
@@ -223,7 +250,10 @@ class WaitingRoom:
         return known
 
     async def find(self, applicant_id: str) -> Applicant:
-        """Return an applicant; wait for one that has asked the former manager. Raises `Unknown`."""
+        """Return an applicant, waiting if it may so far have asked only the former manager.
+
+        Raises `Unknown`.
+        """
         while applicant_id not in self._present() and not self.is_complete:  # noqa: ASYNC110 -- or a time
             await asyncio.sleep(0.1)
         if (applicant := self._present().get(applicant_id)) is None:
@@ -238,7 +268,10 @@ class WaitingRoom:
         self._codes.clear()
 
     def new_code(self, *, outside: bool) -> str:
-        """Return a new code; the oldest one ends if there are too many."""
+        """Return a new invitation code.
+
+        If there are too many codes, a used or else the oldest one ends.
+        """
         code = rules.format_code(secrets.token_bytes(rules.CODE_BYTES))
         self._codes[code] = Code(until_s=clock.steady_s() + rules.CODE_VALID_S, outside=outside)
         used_first = sorted(self._codes.items(), key=lambda one: one[1].used_by is None)
@@ -246,7 +279,10 @@ class WaitingRoom:
         return code
 
     async def check_link(self, link: Link | None, proof: bytes, proofs_of: ProofsOf) -> bytes:
-        """Return the farm's proof if a proof shows a link that may admit. Raises `NotAllowed`."""
+        """Check a newcomer's proof that it knows an access link that may admit machines.
+
+        Returns the farm's own proof for the newcomer. Raises `NotAllowed`.
+        """
         if link is not None and link.role == "everything":
             async with self._checking:
                 proofs = await asyncio.to_thread(proofs_of, link.digest)
@@ -255,7 +291,10 @@ class WaitingRoom:
         raise NotAllowed("Only a valid link with the role “everything” lets machines in.")
 
     async def redeem(self, key: bytes, proof: bytes, proofs_of: ProofsOf) -> tuple[Code, bytes]:
-        """Use up the code behind a proof; return it and the farm's proof. Raises `NotAllowed`."""
+        """Use up the invitation code that a newcomer proves to know.
+
+        Returns the code's record, and the farm's own proof for the newcomer. Raises `NotAllowed`.
+        """
         async with self._checking:
             self._codes = {
                 text: code

@@ -81,7 +81,7 @@ STALL_CHECK_S = 30.0
 
 
 class ManagerDuty(Protocol):
-    """Work of the node outside the manager that only the elected one does, such as sending mail."""
+    """A service outside the manager that runs only on the elected node, such as sending mail."""
 
     def start_managing(self) -> None: ...
 
@@ -94,11 +94,12 @@ class _Listener(Protocol):
 
 @dataclass(eq=False, kw_only=True)
 class Management:
-    """What every node knows of the farm, and its present `manager`. Implements `ManagerRole`.
+    """Follows the farm on every node, and holds the `manager` of the present term.
 
-    `publish` sends a message of ephemeral state to the members, which `receive` it. `nodes`: the
-    members, and whether they are up. `cards_of`: a node's network cards; `wake_machines` wakes
-    machines by theirs. `node`: this one.
+    It implements `ManagerRole`. `publish` sends a message of ephemeral state to the members, which
+    pass it to `receive`. `nodes` returns the members, and whether they are up. `cards_of` returns a
+    node's network cards, and `wake_machines` wakes the machines with such cards. `node` is this
+    node.
     """
 
     proposer: Proposer
@@ -132,10 +133,12 @@ class Management:
         self.transfer_watch = TransferWatch(context)
         self.housekeeping = Housekeeping(context)
         self._check_copies = CheckCopies(context)
-        self._inherited: asyncio.TimerHandle | None = None  # releases the inherited jobs
+        # This timer releases the jobs that a new manager holds back.
+        self._inherited: asyncio.TimerHandle | None = None
         self._term_begun = asyncio.Event()
         self._begin_term(is_elected=False)
-        # Only the parts before `live_state` need an order: they compare events with its old state.
+        # The listeners before `live_state` must stay there, as they compare events with its old
+        # state. The order of the others does not matter.
         listeners: tuple[_Listener, ...] = (
             settings, self._use, self.fair_queue, self.live_state, self.locations, self.presence,
             self.worker_history, self.live_state.claims, self.transfer_watch, self.housekeeping,
@@ -169,7 +172,8 @@ class Management:
     async def reload(self) -> None:
         """Load the farm's state again: at the start, and when all of it was replaced.
 
-        Nothing may be applied meanwhile: its events would be taken for older ones.
+        No decision may be applied meanwhile, as its events would be taken for older than the loaded
+        state.
         """
         await self.settings.load()
         await self.locations.load()
@@ -181,26 +185,27 @@ class Management:
         held_back = self.manager.ready_tasks.held_back
         self._begin_term(is_elected=not self.wake_ups.is_suspended)
         self.manager.ready_tasks.held_back = held_back
-        self.bus.close()  # subscribers have missed events and must start over
+        self.bus.close()  # Subscribers have missed events, so they must start over.
 
     async def start_managing(self, inherited_wait_s: float = 0) -> None:
-        """Start managing. All earlier decisions must have been applied here.
+        """Start managing. All earlier decisions must have been applied on this node.
 
-        Leases stay as they are, with full timeouts. No task of the existing jobs is given out for
-        `inherited_wait_s`: nodes that cannot be seen may still work on them.
+        Running tasks stay with their workers, and their timeouts restart. No task of the existing
+        jobs is given out for `inherited_wait_s` seconds, since unreachable nodes may still work on
+        them.
         """
         for duty in self.duties:
             duty.start_managing()
         self._begin_term(is_elected=True)
         self.manager.take_over()
-        self.release_inherited_jobs()  # ends the timer of an earlier term
+        self.release_inherited_jobs()  # This cancels the timer of an earlier term.
         if inherited_wait_s:
             self.manager.ready_tasks.held_back = frozenset(self.live_state.jobs)
             loop = asyncio.get_running_loop()
             self._inherited = loop.call_later(inherited_wait_s, self.release_inherited_jobs)
 
     def release_inherited_jobs(self) -> None:
-        """Give out tasks of the inherited jobs now: no other node works on them."""
+        """Stop holding back the jobs from before this term, as no other node works on them."""
         if self._inherited is not None:
             self._inherited.cancel()
             self.manager.ready_tasks.held_back = frozenset()
@@ -212,23 +217,29 @@ class Management:
         self._begin_term(is_elected=False)
 
     def _begin_term(self, *, is_elected: bool) -> None:
-        """Replace the manager; the requests that wait for the former one end with `NotManager`."""
+        """Replace the manager. Requests that wait for the former manager end with `NotManager`."""
         self.wake_ups.suspend()
         if is_elected:
             self.wake_ups.resume()
         self.manager = manager = Manager(self, is_elected=is_elected)
         self.housekeeping.begin_term([*manager.checks(), Check(self._check_copies.delete_unneeded)])
-        claims = self.live_state.claims  # they end by events or by time, as workers still have them
+        # Claims outlast the term, as workers still have them. They end by events or by their
+        # timers.
+        claims = self.live_state.claims
         claims.put_back, claims.extra_changed = manager.ready_tasks.put_back, self._use.show_extra
-        for extra in list(claims.extras.values()):  # only the former term could use their results
+        # Second attempts and comparisons end, as only the former manager could use their results.
+        for extra in list(claims.extras.values()):
             claims.end(extra)
         self._term_begun.set()
 
 
 class Manager:
-    """The parts of one term. While another node is elected, they only answer questions.
+    """All parts of the manager for one term.
 
-    Ask `Management` for it each time. `events`: its own bus. `work`: runs until the term ends.
+    While another node is elected, they only answer questions.
+
+    Do not keep this object, but ask `Management` for it each time. `events` is the parts' own event
+    bus, and `work` lists the coroutines that run until the term ends.
     """
 
     def __init__(self, node: Management, *, is_elected: bool) -> None:
@@ -353,7 +364,8 @@ class Manager:
             Check(lambda _: self.machine_waker.check(clock.steady_s()), every_s=5),
             Check(lambda _: self.job_removal.check()),
             Check(self.job_removal.release_checkouts),
-            # These may read all undelivered results, which are many while the artists are away.
+            # These checks are rare, as they may read all undelivered results, which are many while
+            # the artists are away.
             Check(lambda _: self.output_tracking.check(clock.steady_s()), every_s=5, rest=10),
             Check(lambda _: self.machines.check(), every_s=15),
             transfers,
@@ -362,7 +374,8 @@ class Manager:
     def take_over(self) -> None:
         """Go on with the work that the former manager has given out."""
         self.live_state.reset_timeouts(clock.now_ms())
-        for worker in self.live_state.availability:  # as that one has told them
+        # The former manager's second attempts have ended with it, so they are no longer shown.
+        for worker in self.live_state.availability:
             self.workers.use.show(worker, second_attempt=None)
         self._log_notes.note_inherited_leases()
 

@@ -41,11 +41,13 @@ class MissingNodes:
     _reads: FarmReads
     _files: FileReads
     _live_state: LiveState
-    _host: str  # where this node listens
-    problem: str = ""  # a line for each node that cannot reach its results
-    absences: tuple[str, ...] = ()  # a note for each missing node that results wait for
+    _host: str  # This node listens on this address.
+    problem: str = ""  # This has a line for each node that cannot download its results.
+    # This has a note for each missing node whose results wait for delivery.
+    absences: tuple[str, ...] = ()
     unplugging: Unplugging = field(default_factory=Unplugging)
-    _rendering: Set[JobId] = frozenset()  # the own jobs at the last check
+    # These jobs from this machine were rendering at the last check.
+    _rendering: Set[JobId] = frozenset()
     _wake: asyncio.Event = field(default_factory=asyncio.Event)
 
     def why_disconnected(self) -> str:
@@ -55,7 +57,7 @@ class MissingNodes:
         await repeat(self._check, CHECK_INTERVAL_S, "checking for missing nodes", self._wake)
 
     def on_event(self, event: JobChanged) -> None:
-        """Check early when an own job has ended, as `unplugging` says that it renders."""
+        """Check at once when this machine's job ends, to update the advice on unplugging."""
         if event.job.id in self._rendering and not is_schedulable(event.job):
             self._wake.set()
 
@@ -89,7 +91,7 @@ class MissingNodes:
         return unplugging(unfinished, await self._stopped_but_undelivered(), others)
 
     async def _stopped_but_undelivered(self) -> list[str]:
-        """Return the titles of own jobs that do not render, and have results only elsewhere."""
+        """Return the titles of this machine's stopped jobs that have results only elsewhere."""
         stalled = {job for job, late in self._live_state.late_results().items() if late.holders}
         return [
             self._title(job)
@@ -104,7 +106,8 @@ class MissingNodes:
         ]
 
     async def _lacks_network(self) -> bool:
-        if why_unreachable(self._host):  # its whole farm is on this machine
+        # This node listens only locally, so its whole farm is on this machine.
+        if why_unreachable(self._host):
             return False
         try:
             found = await asyncio.to_thread(networks.interfaces)
@@ -116,7 +119,7 @@ class MissingNodes:
         return self._live_state.title(job.id, job.spec.name)
 
     def _note_late_results(self, missing: Mapping[NodeId, str]) -> None:
-        """Make a line for each missing receiver of results, and for each stalled one."""
+        """Update the notes on results whose receiving machine is away or cannot download them."""
         away = defaultdict[str, dict[JobId, str]](dict)
         stalled = defaultdict[tuple[str, tuple[str, ...]], list[str]](list)
         for job, late in self._live_state.late_results().items():

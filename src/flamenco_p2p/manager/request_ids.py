@@ -11,5 +11,5 @@ from flamenco_p2p.farm.ids import RequestId
 
 
 def derive_request_id(request: RequestId, part: bytes = b"") -> RequestId:
-    """Return the id for a part of a request, or for its next decision."""
+    """Derive the id for one `part` of a request or, without a part, for its next decision."""
     return RequestId(hashlib.sha256(request + part).digest()[:16])

@@ -1,8 +1,9 @@
 """The farm's settings as they apply to this node, and changing them.
 
 The shared storage is set once, as the path on one machine; two-way variables translate it for the
-others. While none is set, it is a folder of this node, so that a farm of one machine needs no
-setup. On a farm of several machines the manager stores what is uploaded.
+other machines. While no shared storage is set, a folder of this node takes its place, so that a
+farm of one machine needs no setup. On a farm of several machines the manager stores what is
+uploaded.
 """
 
 from __future__ import annotations
@@ -37,12 +38,15 @@ from flamenco_p2p.store.reads.farm import FarmReads
 
 
 class Settings:
-    """The present settings. `own_storage`: this node's folder for jobs while no shared one is set.
+    """The farm's present settings, with paths translated for this node.
 
-    `storage`: the path of the shared storage on this node; `jobs_folder`: the folder for jobs in
-    it, and the value of `{jobs}`. `shared_folders`: what all machines can access, as paths here;
-    `named_folders`: the same by the name of their variable, "" for the shared storage. `secrets`:
-    those of the farm, and this machine's `own_secrets`.
+    `storage` is the path of the shared storage, or `own_storage` while none is set. `jobs_folder`
+    is the folder for jobs in it, and the value of `{jobs}`.
+
+    `shared_folders` are the folders that all machines can access. `named_folders` has the same
+    folders by the name of their variable, with "" for the shared storage.
+
+    `secrets` holds the farm's secrets and this machine's `own_secrets`.
     """
 
     def __init__(
@@ -104,7 +108,7 @@ class Settings:
         return "/" + path.strip("/") if path.startswith("/") else path
 
     def missing_variables(self, commands: bytes, platform: str) -> tuple[str, ...]:
-        """Return the variables in a task's commands without a value for workers on a platform."""
+        """Return the variables in a task's commands that have no value on a worker's platform."""
         if b"{" not in commands.replace(b'{"', b""):
             return ()
         parsed = msgspec.json.decode(commands, type=list[dict[str, object]])
@@ -132,14 +136,14 @@ class Settings:
 
     @property
     def has_provider(self) -> bool:
-        """Whether the farm asks somebody for machines."""
+        """Whether the farm has a command or an address that starts temporary machines on demand."""
         return self.is_set(HOOK_PREFIX + PROVIDER)
 
     def power_plan(self, node: NodeId | None) -> PowerPlan:
         return self._power_plans.get(node, NO_PLAN)
 
     def stored(self, key: str) -> str | None:
-        """Return the JSON text of a key, also of one that people cannot set."""
+        """Return the stored JSON text of a key, even of an internal key that people cannot set."""
         return self._stored.get(key)
 
     def stored_below(self, prefix: str) -> dict[str, str]:
@@ -168,10 +172,11 @@ class Settings:
     async def change(
         self, values: Mapping[str, object], request: RequestId, reaffirmed: Collection[str] = ()
     ) -> None:
-        """Change settings; None resets one. Raises `InvalidSetting`; then nothing is changed.
+        """Change settings; a value of None resets its setting.
 
-        `reaffirmed`: keys of settings to be saved again as they are. A new MQTT broker does not get
-        the password for the previous one.
+        `reaffirmed` are the keys of settings to be saved again as they are. A new MQTT broker does
+        not get the password of the previous broker. Raises `InvalidSetting`, and then changes
+        nothing.
         """
         texts = self._texts(values)
         if farm_settings.MQTT_BROKER in texts and farm_settings.MQTT_PASSWORD not in texts:
@@ -184,16 +189,20 @@ class Settings:
         if changed:
             await self._proposer.propose(ChangeSettings(values=changed), request=request)
             request = derive_request_id(request)
-        if unchanged:  # another part of a split farm may have changed it
+        # Unchanged values are saved, too, since another part of a split farm may have changed them.
+        if unchanged:
             await self._proposer.propose(ChangeSettings(values=unchanged), request=request)
 
     def _texts(self, values: Mapping[str, object]) -> dict[str, str | None]:
-        """Return changes as they are stored. Raises `InvalidSetting`."""
+        """Convert changed settings to the keys and JSON texts that are stored.
+
+        Raises `InvalidSetting`.
+        """
         named = {self._key(key): value for key, value in values.items()}
         return {key: self._text(key, value) for key, value in named.items()}
 
     def _key(self, key: str) -> str:
-        """Return a key with its variable's name normalized, unless it is stored otherwise."""
+        """Normalize the variable's name in a key, unless the key is already stored as typed."""
         if not key.startswith(VARIABLES_PREFIX) or key in self._stored:
             return key
         return VARIABLES_PREFIX + normalize_name(key.removeprefix(VARIABLES_PREFIX))
@@ -201,8 +210,8 @@ class Settings:
     def _text(self, key: str, value: object) -> str | None:
         if value is not None:
             return farm_settings.encode_value(key, value)
-        # What a newer version has set can be reset.
+        # A stored setting can be reset even if only a newer version knows it.
         can_reset = key in self._stored and not key.startswith(ACCESS_PREFIX)
         if not key.startswith(VARIABLES_PREFIX) and not can_reset:
-            farm_settings.setting_of(key)  # raises `InvalidSetting`
+            farm_settings.setting_of(key)  # This raises `InvalidSetting` for an unknown key.
         return None

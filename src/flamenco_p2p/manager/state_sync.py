@@ -1,6 +1,7 @@
-"""The state of the farm for clients that show all of it: in full, or what changed.
+"""Gives clients such as the web page the state of the whole farm: in full, or only its changes.
 
-A client that was away names the last log entry that it knows, to any node.
+A client that was away names the last log entry that it knows, and any node can tell it what has
+changed since.
 """
 
 from __future__ import annotations
@@ -31,15 +32,15 @@ from flamenco_p2p.wire.json import rfc3339
 from flamenco_p2p.wire.tasks import TaskCell
 
 MAX_JOBS: Final = 500
-LISTED_NOTICES: Final = 3  # of a set
+LISTED_NOTICES: Final = 3  # A set of jobs shows at most this many notices in lists.
 MAX_RECHECKED_JOBS: Final = 50
 MAX_TASK_SUMMARIES: Final = 2000
-"""If more tasks of a job have changed, the client loads them all again."""
+"""If more than this many tasks of a job have changed, the client loads them all again."""
 
 
 class StateSync(ManagerPart):
     async def full_state(self) -> News:
-        """Return everything except the task summaries, which clients request for each job."""
+        """Return the farm's state for a new client, except the tasks, which it requests later."""
         newest, total = await self._lists.job_ids(JobQuery(order=JobOrder.NEWEST, limit=MAX_JOBS))
         jobs = {job.id: job for job in await self._lists.jobs(newest)} | {
             job.id: job for job in self._live_state.jobs.values() if job.deleted_ms is None
@@ -53,7 +54,10 @@ class StateSync(ManagerPart):
         )
 
     async def changes_since(self, index: int, job: JobId | None) -> News:
-        """Return what changed after a log entry. `job`: the one whose tasks the client follows."""
+        """Return what has changed in the farm after the log entry `index`.
+
+        `job` is the job whose tasks the client follows, if any.
+        """
         changed, gone = await self._task_summaries.jobs_since(index)
         running = {lease.task.job for lease in self._claims.leases.values()}
         followed: FollowedJob | UnsetType = UNSET
@@ -65,7 +69,8 @@ class StateSync(ManagerPart):
         transfers = {*self._live_state.awaited_transfers, *self._live_state.past_transfers}
         jobs = await self._lists.jobs(list({*changed, *running, *renumbered, *transfers}))
         sets = sets_of(jobs)
-        if gone:  # their rows no longer tell their sets
+        # Removed jobs no longer tell which sets they were in, so all recent sets are sent.
+        if gone:
             newest, _ = await self._lists.job_ids(JobQuery(order=JobOrder.NEWEST, limit=MAX_JOBS))
             sets |= sets_of(await self._lists.jobs(newest))
         gone += [job.id for job in jobs if job.deleted_ms is not None]
@@ -120,7 +125,7 @@ class StateSync(ManagerPart):
         return self._with_steps(job, await self._task_summaries.page(job, after=after, limit=limit))
 
     def _workers_and_tags(self) -> News:
-        """Return all workers and tags: there are few enough."""
+        """Return all workers and tags, which are few enough to be sent in full."""
         return News(
             now=rfc3339(clock.now_ms()),
             headline=self._live_state.overview()[0],
@@ -130,11 +135,12 @@ class StateSync(ManagerPart):
         )
 
     def _changed_jobs(self, changes: ChangeSet) -> Iterable[Job]:
-        """Return the changed jobs, those that wait for them, and those with other workers now."""
+        """Return the jobs that have changed, wait for a changed job, or have other workers now."""
         waiting = set[JobId]()
-        if changes.workers:  # also one that has begun or ended a second attempt
+        # A changed worker may have begun or ended a second attempt at any running job.
+        if changes.workers:
             waiting.update(one.task.job for one in self._claims.leases.values())
-        if changes.has_new_status:  # a job's obstacle depends on which workers are there
+        if changes.has_new_status:  # Why a job cannot start depends on which workers are present.
             ready = (job.id for job in self._live_state.jobs.values() if job.tally.ready)
             waiting.update(islice(ready, MAX_RECHECKED_JOBS))
         followers = self._live_state.waiting_jobs.followers
@@ -152,7 +158,7 @@ class StateSync(ManagerPart):
         return [wire_jobs.render_job(one.job, one.summary, job_view(one)) for one in known]
 
     async def set_views(self, ids: Collection[str]) -> dict[str, JobView]:
-        """Return the views of sets as lists have them, unless all their jobs are deleted."""
+        """Return the views of job sets for lists, except sets whose jobs are all deleted."""
         return {
             id_: set_view(members, arrived, LISTED_NOTICES)
             for id_, arrived in (await self._lists.sets(ids) if ids else {}).items()
@@ -224,33 +230,36 @@ def _work(lease: Claim, *others: Claim) -> Work:
 
 
 class ChangeSet:
-    """Changes since the last update to a subscriber, who may also follow the tasks of one `job`.
+    """Collects the changes since a client's last update, so that each changed thing is sent once.
 
-    Each thing is sent once, however often it has changed.
-    `assignments`: workers whose task or its progress changed. `worked_on`: jobs that workers
-    began or left. `renumbered`: jobs with another version now. `tasks`, `logged`: task numbers of
-    `job`; `tasks_reset`: many of its tasks changed, without events of their own. `thumbnails`: its
-    new ones; `newest_thumbnails`: the newest one of each job.
+    `assignments` are the workers whose task or progress has changed. `worked_on` are the jobs that
+    workers began or left, and `renumbered` the jobs whose version has changed. `newest_thumbnails`
+    has the newest thumbnail of each job.
+
+    The client may also follow the tasks of one `job`. `tasks` and `logged` are the numbers of its
+    tasks that have changed or have new log lines, and `thumbnails` are its new thumbnails.
+    `tasks_reset` says that many of its tasks have changed without events of their own.
     """
 
     def __init__(self, job: JobId | None) -> None:
         self.job = job
         self.jobs: dict[JobId, Job] = {}
         self.workers: set[WorkerId] = set()
-        self.leases: set[WorkerId] = set()  # got or lost a task, which changes their presence
+        # These workers got or lost a task, which changes how they are shown.
+        self.leases: set[WorkerId] = set()
         self.assignments: set[WorkerId] = set()
         self.worked_on: set[JobId] = set()
         self.renumbered: set[JobId] = set()
-        self.transfers: set[JobId] = set()  # that wait for other transfers now
+        self.transfers: set[JobId] = set()  # The transfers that these jobs wait for have changed.
         self.removed: set[JobId | WorkerId] = set()
-        self.sets: set[str] = set()  # that have lost a job
+        self.sets: set[str] = set()  # These sets have lost a job.
         self.rendered: set[JobId] = set()
         self.tasks: set[int] = set()
         self.logged: set[int] = set()
         self.newest_thumbnails: dict[JobId, events.ThumbnailStored] = {}
         self.thumbnails: list[events.ThumbnailStored] = []
         self.tasks_reset = False
-        self.has_new_status = False  # of a worker
+        self.has_new_status = False  # True if some worker's status has changed.
         self.merged = False
         self.tags = False
         self.settings = False
@@ -266,7 +275,7 @@ class ChangeSet:
                 self.removed.add(job.id)
                 self.sets |= sets_of([job])
             case events.JobChanged(job=job, refresh_tasks=refresh):
-                self.removed.discard(job.id)  # it may have been restored
+                self.removed.discard(job.id)  # The job may have been restored.
                 self.jobs[job.id] = job
                 self.tasks_reset = self.tasks_reset or (refresh and job.id == self.job)
             case events.JobRemoved(job=id_):
@@ -290,7 +299,7 @@ class ChangeSet:
                 self.has_new_status |= previous not in (None, changed.status)
             case events.AvailabilityChanged(worker=id_):
                 self.workers.add(id_)
-                self.assignments.add(id_)  # its tasks may wait now
+                self.assignments.add(id_)  # The worker may have suspended its tasks.
             case events.AwaitedTransfersChanged(job=id_):
                 self.transfers.add(id_)
             case events.AttemptsMerged():
@@ -318,7 +327,8 @@ def event_payloads(event: events.Event, live_state: LiveState) -> tuple[Message,
         case events.JobChanged(job=job):
             event = structs.replace(event, job=live_state.with_current_steps(job))
         case events.TaskLeaseChanged(worker=id) if event.attempt and id in live_state.workers:
-            event = events.WorkerChanged(worker=live_state.workers[id])  # it has a new task
+            # Flamenco's clients expect an update of the worker when it gets a task.
+            event = events.WorkerChanged(worker=live_state.workers[id])
         case _:
             pass
     return render_event(event, name, live_state.seen_ms.get)

@@ -1,7 +1,8 @@
-"""Second copies of task logs and pictures, and fetching them for readers on any node.
+"""Keeps second copies of task logs and pictures, and fetches them for readers on any node.
 
 The manager replicates what it writes (`ArtifactReplicator`), and a new manager collects what the
-other members have. Of two copies of a part the longer one is newer, so nodes need no agreement.
+other members have. These files, called *parts*, only grow. So the longer of two copies is the newer
+one, and nodes need no agreement.
 """
 
 from __future__ import annotations
@@ -30,7 +31,9 @@ from flamenco_p2p.wire.files import artifacts as wire
 log = logging.getLogger(__name__)
 
 COLLECT_INTERVAL_S: Final = 5.0
-MERGE_S: Final = 120.0  # rows, and frames that were under way, may come so much later
+# After a merge, rows and frames that were being rendered may arrive this much later than
+# thumbnails.
+MERGE_S: Final = 120.0
 SWEEP_INTERVAL_S: Final = 600.0
 QUERY_TIMEOUT_S: Final = 2.0
 FETCH_TIMEOUT_S: Final = 10.0
@@ -40,8 +43,9 @@ SEND_DELAY_S: Final = 0.2
 MAX_IDLE_S: Final = 5.0
 COMPARE_RETRY_S: Final = 30.0
 MAX_PENDING: Final = 100_000
-MAX_PENDING_WHILE_COMPARING: Final = 5_000  # while all files are compared
-MAX_REQUESTS_IN_A_ROW: Final = 50  # before a comparison gets its turn
+MAX_PENDING_WHILE_COMPARING: Final = 5_000
+# After this many requests with new data, a comparison of all files gets its turn.
+MAX_REQUESTS_IN_A_ROW: Final = 50
 
 
 @dataclass(eq=False, kw_only=True)
@@ -52,20 +56,25 @@ class ArtifactSync:
     previews: Previews
     thumbnails: Thumbnails
     members: Callable[[], Sequence[Member]]
-    removed: Callable[[Sequence[JobId]], Awaitable[Sequence[JobId]]]  # the permanently deleted ones
-    renderers: Callable[[JobId], Awaitable[Mapping[int, WorkerId]]]  # of the results that count
-    stamp: Callable[[], int]  # of the hybrid clock, later than all earlier decisions
+    # This returns those of the given jobs that were deleted permanently.
+    removed: Callable[[Sequence[JobId]], Awaitable[Sequence[JobId]]]
+    # This returns the worker whose result counts for each task number of a job.
+    renderers: Callable[[JobId], Awaitable[Mapping[int, WorkerId]]]
+    # This returns a time of the hybrid clock that is later than all earlier decisions.
+    stamp: Callable[[], int]
 
     def __post_init__(self) -> None:
         self._peers = PeerFiles(self.node)
         self.replicator = ArtifactReplicator(self.parts, self._peers, self.members)
-        self._collected_from: set[NodeId] = set()  # since this node became the manager
-        self._copied_s: dict[JobId, float] = {}  # when thumbnails of another manager came
+        # These members' files were fetched since this node became the manager.
+        self._collected_from: set[NodeId] = set()
+        # This holds when each job last got thumbnails that another manager had stored.
+        self._copied_s: dict[JobId, float] = {}
         for source in (self.logs, self.previews, self.thumbnails):
             source.listen(self.replicator.enqueue)
 
     def start_managing(self) -> None:
-        """Write into new parts from now on, and replicate all files."""
+        """Begin new files for logs and thumbnails, and replicate all files from now on."""
         period = wire.manager_period_name(self.stamp(), self.node)
         self.logs.start_new_parts(period)
         self.thumbnails.start_new_parts(period)
@@ -73,7 +82,7 @@ class ArtifactSync:
         self.replicator.start_managing()
 
     def stop_managing(self) -> None:
-        """Only send the new manager what this node still writes."""
+        """Stop replicating all files; only send the new manager what this node still writes."""
         self.replicator.is_managing = False
 
     async def run(self) -> None:
@@ -85,14 +94,20 @@ class ArtifactSync:
             group.create_task(repeat(self.sweep, SWEEP_INTERVAL_S, "deleting old logs"))
 
     async def receive(self, pieces: Sequence[wire.PartChunk]) -> list[int]:
-        """Append pieces that another node sends; return the parts' sizes, or `CANNOT_STORE`."""
+        """Append pieces of logs and pictures that another node sends.
+
+        Returns the new size of each piece's file, or `CANNOT_STORE`.
+        """
         parts = [wire.parse_part_path(piece.path) for piece in pieces if piece.data]
         async with self._copying(*filter(None, parts)):
             return await self.parts.append_pieces(pieces)
 
     @asynccontextmanager
     async def _copying(self, *parts: wire.ArtifactPart) -> AsyncIterator[None]:
-        """Register what is copied into these parts. The manager tells pages of new pictures."""
+        """Wrap the copying of data into these files, and register the new data afterwards.
+
+        On the manager, this also tells open pages about new pictures.
+        """
         is_managing = self.replicator.is_managing
         jobs = {part.job for part in parts if is_managing and wire.is_thumbnails_part(part)}
         async with self.thumbnails.announcing_copies(jobs):
@@ -102,7 +117,9 @@ class ArtifactSync:
             if is_managing:
                 self.replicator.enqueue(part)
         self._copied_s |= dict.fromkeys(jobs, clock.steady_s())
-        for job in jobs:  # the other part of a split farm may have been still at an image
+        # The other part of a split farm may have stored unfinished pictures of an image that is
+        # finished here. The finished picture is stored again, to be the newest.
+        for job in jobs:
             with suppress(OSError, QueueFull):
                 if images := await self.thumbnails.hidden_images(job):
                     await self.thumbnails.add_each(images)
@@ -111,12 +128,12 @@ class ArtifactSync:
     # --- collecting
 
     async def collect_from_members(self) -> None:
-        """Fetch from each member, once, what this manager lacks."""
+        """Fetch the logs and pictures that this manager lacks, asking each member once."""
         if not self.replicator.is_managing:
             return
         collected = self._collected_from
         members = self.members()
-        collected &= {member.id for member in members}  # members that come back are asked again
+        collected &= {member.id for member in members}  # A member that comes back is asked again.
         for member in members:
             if not self.replicator.is_managing or collected is not self._collected_from:
                 return
@@ -127,7 +144,8 @@ class ArtifactSync:
             except FarmError as error:
                 log.debug("no files from %s: %s", member.url, error)
                 if not (isinstance(error, FarmSaid) and error.answered == 404):
-                    continue  # on 404 its version has no such files
+                    # Ask again later. Only a 404 is final: that member's version has no such files.
+                    continue
             collected.add(member.id)
         await self._show_results_that_count()
 
@@ -163,7 +181,7 @@ class ArtifactSync:
                 (size,) = await self.parts.append_pieces([piece])
                 at += len(data)
                 if size < at:
-                    return  # the disk is full, or the part was deleted
+                    return  # The disk is full, or the file was deleted.
         self.replicator.enqueue(part)
 
     # --- fetching for readers
@@ -187,7 +205,7 @@ class ArtifactSync:
                 longest = await self._find_longest_copies(members, query)
                 copies = [stored for stored, _ in longest.values()]
                 for missing in await self.parts.missing_parts(copies):
-                    with suppress(FarmError):  # it was deleted meanwhile
+                    with suppress(FarmError):  # The file was deleted meanwhile.
                         await self._fetch(longest[missing.part][1], missing)
 
     async def _find_longest_copies(
@@ -209,7 +227,8 @@ class ArtifactSync:
             async with asyncio.timeout(QUERY_TIMEOUT_S), asyncio.TaskGroup() as group:
                 for member in members:
                     group.create_task(ask(member))
-        return dict(sorted(longest.items()))  # in the order in which they were written
+        # Sorting by name gives the order in which the files were written.
+        return dict(sorted(longest.items()))
 
     # --- cleaning up
 
@@ -221,7 +240,10 @@ class ArtifactSync:
 
 
 class Member(NamedTuple):
-    """Another connected member, with the URL of its API. `votes`: it is here to stay."""
+    """Another connected member, with the URL of its API.
+
+    `votes` is True for voters and their standbys, which are likely to stay in the farm.
+    """
 
     id: NodeId
     url: str
@@ -242,18 +264,20 @@ def connected_members(nodes: Iterable[NodeView]) -> list[Member]:
 class ArtifactReplicator:
     """Copies the logs and pictures that this node writes to one other member, the replica.
 
-    Each request starts where the replica's copies are believed to end; the answer says where they
-    really do. All files are compared with a replica that is new, or could not store something.
+    Each request starts where the replica's copies are believed to end, and the answer says where
+    they really end. All files are compared when the replica is new, or when it could not store
+    something.
     """
 
     _parts: ArtifactStore
     _peers: PeerFiles
     members: Callable[[], Sequence[Member]]
     _wake: asyncio.Event = field(default_factory=asyncio.Event)
-    _pending: dict[wire.ArtifactPart, None] = field(default_factory=dict)  # have unsent data
+    # These files have data that was not sent yet.
+    _pending: dict[wire.ArtifactPart, None] = field(default_factory=dict)
     _replica_sizes: dict[wire.ArtifactPart, int] = field(default_factory=dict)
     _replica: NodeId | None = None
-    _compare_at_s: float = math.inf  # when to compare all files next
+    _compare_at_s: float = math.inf  # All files are compared with the replica's again at this time.
     is_managing: bool = False
 
     def start_managing(self) -> None:
@@ -263,7 +287,7 @@ class ArtifactReplicator:
         self._wake.set()
 
     def enqueue(self, part: wire.ArtifactPart) -> None:
-        """Replicate a part soon, because it has grown."""
+        """Schedule a log or picture file for replication, because it has grown."""
         if len(self._pending) < MAX_PENDING:
             self._pending[part] = None
         elif self._compare_at_s == math.inf:
@@ -274,14 +298,14 @@ class ArtifactReplicator:
         while True:
             if await clock.aligned_wait(self._wake, MAX_IDLE_S):
                 self._wake.clear()
-                await asyncio.sleep(SEND_DELAY_S)  # collects more for one request
+                await asyncio.sleep(SEND_DELAY_S)  # The delay collects more data for one request.
             try:
                 await self.replicate()
                 if self._pending and self.choose_replica() is not None:
                     self._wake.set()
             except FarmError as error:
                 log.debug("logs and pictures are not replicated yet: %s", error)
-            except Exception:  # rendering goes on without second copies
+            except Exception:  # Rendering must go on even without second copies.
                 log.exception("replicating logs and pictures failed")
 
     async def replicate(self) -> None:
@@ -293,7 +317,7 @@ class ArtifactReplicator:
             await self._compare(replica)
 
     def choose_replica(self) -> Member | None:
-        """Return the member that gets the copies: a voter if possible, and the previous one.
+        """Return the member that gets the copies: preferably a voter, then the last replica.
 
         A node that no longer manages sends what it still receives to the manager.
         """
@@ -315,10 +339,12 @@ class ArtifactReplicator:
             await self._send_next(replica)
 
     async def _send_next(self, replica: Member) -> None:
-        """Send the next parts, as many bytes as one request takes."""
+        """Send the replica as much pending data as fits into one request."""
         parts = list(islice(self._pending, wire.MAX_PIECES))
         for part in parts:
-            del self._pending[part]  # before reading it: it may grow while it is sent
+            # The file leaves the list before it is read, so that growth during the request adds it
+            # again.
+            del self._pending[part]
         try:
             pieces = await self._parts.read_pieces(
                 [wire.StoredPart(p, self._replica_sizes.get(p, 0)) for p in parts]
@@ -346,15 +372,17 @@ class ArtifactReplicator:
             return
         self._replica_sizes[part] = size
         if size != piece.at + len(piece.data):
-            self._pending[part] = None  # again, from where its copy ends
+            # The file is sent again, from where the replica's copy ends.
+            self._pending[part] = None
 
     async def _compare(self, replica: Member) -> None:
-        """Compare all files with the replica's, and queue those of which it has less."""
+        """Compare all files with the replica's, and send those of which the replica has less."""
         self._compare_at_s = math.inf
         try:
             for job in await self._parts.jobs():
                 if self.choose_replica() != replica:
-                    return  # the next replica is compared from the start
+                    # The replica has changed, and the new replica is compared from the start.
+                    return
                 async for page in self._parts.pages(job):
                     await self._compare_page(replica, page)
         except BaseException:

@@ -1,4 +1,4 @@
-"""Deletes the pictures for the check of kept frames in a shared folder, once a job needs none."""
+"""Cleans up the copies of pictures that the check of kept frames has put into a shared folder."""
 
 from __future__ import annotations
 
@@ -22,12 +22,18 @@ log = logging.getLogger(__name__)
 
 @dataclass(eq=False)
 class CheckCopies(ManagerPart):
-    """Every node tries it, since the manager may not see the shared folder."""
+    """Deletes a job's copies for the check of kept frames, once the job no longer needs them.
+
+    Every node tries this, since the manager may not see the shared folder.
+    """
 
     _unneeded: set[Path] = field(default_factory=set)
 
     def on_event(self, event: JobChanged) -> None:
-        """A canceled job keeps its copies: it is checked if somebody requeues it."""
+        """Note the folder of copies that a finished job no longer needs.
+
+        A canceled job keeps its copies, as it is checked if somebody requeues it.
+        """
         job = event.job
         is_over = job.status is JobStatus.COMPLETED or job.delete_requested_ms
         if is_over and job.spec.keeps and job.spec.checkout is None:
@@ -45,5 +51,9 @@ class CheckCopies(ManagerPart):
 
 
 def _delete(folder: Path) -> None:
-    """The job's id is the record, since older nodes make these folders without a mark."""
+    """Delete a folder of copies, even if it lacks the mark of the program's own folders.
+
+    Older nodes make these folders without a mark. The job's id in the path shows that it is the
+    farm's.
+    """
     delete_tree(folder, ignore_errors=True, has_other_record=True)

@@ -1,7 +1,7 @@
 """Renders results again that no node has any more, or restores them when they reappear.
 
 Results are lost when every node that has them has been gone for too long and somebody needs them.
-Delivered ones are lost when the artist's node reports that it cannot get them back.
+Delivered results are lost when the artist's node reports that it cannot get them back.
 """
 
 from __future__ import annotations
@@ -36,7 +36,8 @@ class OutputTracking(ManagerPart):
         gone: dict[JobId, list[FileLocation]] = {}
         changes = []
         for location in held:
-            if await self._is_gone_after_delivery(node, location):  # repeated until they are back
+            # Such a report is not stored; the node repeats it until the results are back.
+            if await self._is_gone_after_delivery(node, location):
                 gone.setdefault(location.job, []).append(location)
             else:
                 changes.append(location)
@@ -70,24 +71,32 @@ class OutputTracking(ManagerPart):
             job=job_id, tasks=tasks, epoch=job.epoch + 1, by_itself=True,
             activity="Its results are neither in the output folder nor on any machine",
         )  # fmt: skip
-        with requested_by(None):  # the journal would name a person at the node that reports
+        with requested_by(None):  # Otherwise the journal would name a person at the reporting node.
             is_accepted = await self._propose(decision)
-        if is_accepted:  # else the node repeats its report
+        if is_accepted:  # If the requeue was refused, the node repeats its report.
             log.warning("delivered results of %d tasks of “%s” are lost", len(tasks), job.spec.name)
 
     async def _is_lost_after_delivery(self, gone: FileLocation) -> bool:
-        """The node has asked the machines that are on. Those that are off may come back."""
+        """Return whether delivered results that the artist's node misses must be rendered again.
+
+        That node has already asked the machines that are on. Machines that are off get some time to
+        come back.
+        """
         found = await self._reads.task(TaskKey(gone.job, gone.task))
         if found is None or (found[0].state, found[0].epoch) != (TaskState.DONE, gone.epoch):
             return False
         holders = await self._files.locations(gone.job, gone.task)
-        # Not by `_availability`, which hears of a lost connection later than the node that reports.
+        # `_availability` is not asked, as it learns of a lost connection later than the reporting
+        # node.
         off = holders.keys() - {node.id for node in self._nodes() if node.responds}
         patience_s = self._settings.now.lost_after_ms / 1000 or float("inf")
         return self._availability.all_down_for(off, patience_s, clock.steady_s())
 
     async def check(self, now_s: float) -> None:
-        """`now_s`: of the steady clock."""
+        """Restore results that have reappeared, and requeue tasks whose results are lost.
+
+        `now_s` is a time of the steady clock.
+        """
         await self._reclaim()
         await self._find_lost(now_s)
 
@@ -114,10 +123,10 @@ class OutputTracking(ManagerPart):
             await self._requeue_lost(job_id, tasks)
 
     def _is_lost(self, results: UndeliveredResults, patience_s: float, now_s: float) -> bool:
-        """Return whether results must be rendered again.
+        """Return whether undelivered results must be rendered again.
 
-        If their job has ended and they are only on machines that are off, they can wait while the
-        artist's machine is off, too. Else a farm would render old jobs again every night.
+        Results of an ended job that are only on machines that are off can wait while the artist's
+        machine is off, too. Otherwise a farm would render old jobs again every night.
         """
         nodes, artist = self._availability, results.checkout.submitting_node
         is_awaited = artist is not None and nodes.is_up_for(artist, patience_s, now_s)
@@ -127,7 +136,8 @@ class OutputTracking(ManagerPart):
     async def _requeue_lost(self, job_id: JobId, tasks: list[tuple[int, int]]) -> None:
         job = await self._reads.job(job_id)
         if job is None or job.is_deleted:
-            return  # it is not rendered, so the results must stay known in case they reappear
+            # A deleted job is not rendered, so its results must stay known in case they reappear.
+            return
         log.warning("results of %d tasks of “%s” are lost", len(tasks), job.spec.name)
         decision = job_decisions.RequeueLostResults(
             job=job_id, tasks=tuple(tasks), epoch=job.epoch + 1,
@@ -136,7 +146,7 @@ class OutputTracking(ManagerPart):
         await self._propose(decision)
 
     async def _propose(self, decision: AnyDecision) -> bool:
-        """Return False if a decision is refused, as its job has changed meanwhile."""
+        """Propose a decision; return False if it is refused because its job has changed."""
         try:
             await self._proposer.propose(decision)
         except Refused as error:

@@ -37,7 +37,8 @@ FindNeededBlobs = Callable[[], Awaitable[Container[Blob]]]
 
 CHECK_INTERVAL_S: Final = 5.0
 FIRST_COLLECTION_S: Final = 30.0
-MIN_AGE_MS: Final = 3_600_000  # a job may still be on its way
+# Younger files are never deleted, as their job may still be being submitted.
+MIN_AGE_MS: Final = 3_600_000
 
 
 class ShamanDisabled(FarmError):
@@ -61,16 +62,22 @@ class _Storage(NamedTuple):
 
 
 class ShamanStorage:
-    """Stores job files. `own_blobs`: this node's store, used while no shared storage is set."""
+    """Stores the files of jobs that are uploaded by Flamenco's Shaman protocol.
+
+    `own_blobs` is this node's own store, which is used while no shared storage is set.
+    """
 
     def __init__(self, settings: Settings, reads: FarmReads, own_blobs: BlobStore) -> None:
         self._settings = settings
         self._reads = reads
         self._own_blobs = own_blobs
         self._open: _Storage | None = None
-        self._cleaned_storage = ""  # where leftovers of earlier runs were deleted
+        # Leftovers of earlier runs have already been deleted in the storage with this path.
+        self._cleaned_storage = ""
         self._next_collection_s = 0.0
-        self.find_needed_blobs: FindNeededBlobs = _no_blobs  # other job files share the store
+        # The store also holds files of jobs without Shaman, which this callback protects from
+        # deletion.
+        self.find_needed_blobs: FindNeededBlobs = _no_blobs
 
     def _storage(self) -> _Storage:
         """Return the present storage. Raises `ShamanDisabled`."""
@@ -89,9 +96,11 @@ class ShamanStorage:
 
         def act() -> T:
             with as_storage_errors(Path(storage.path)):
-                # Else the disk below an empty mount point would fill up.
+                # A missing storage is not created, as that could fill the disk below an empty mount
+                # point.
                 if self._settings.now.shared_storage_path and not Path(storage.path).is_dir():
-                    raise Conflict(  # since a person can fix it
+                    # This is a `Conflict`, and no internal error, because a person can fix it.
+                    raise Conflict(
                         f"The farm's storage “{storage.path}” is not available.",
                         remedy="Mount it on the manager's machine, or set another one.",
                     )
@@ -108,7 +117,10 @@ class ShamanStorage:
     async def lacking(
         self, files: Sequence[ShamanFileSpec], seen: set[Blob]
     ) -> list[ShamanFileSpecWithStatus]:
-        """Return those of the files that must be uploaded, each content once; add it to `seen`."""
+        """Return the files that must still be uploaded.
+
+        Each content is listed only once: `seen` collects the contents that were already listed.
+        """
 
         def find(blobs: BlobStore) -> Iterator[ShamanFileSpecWithStatus]:
             for file in files:
@@ -136,14 +148,16 @@ class ShamanStorage:
     async def create_checkout(
         self, wanted: str, files: deque[list[ShamanFileSpec]], request: RequestId
     ) -> str:
-        """Create a checkout; return its path below the folder of all jobs. Empties `files`.
+        """Lay out a job's files in a folder, and return its path below the folder of all jobs.
 
-        Raises `InvalidPath`, `FilesMissing` and `CheckoutConflict`; then nothing is left of it.
+        `files` is emptied. Raises `InvalidPath`, `FilesMissing` and `CheckoutConflict`; nothing is
+        left of the checkout then.
         """
 
         def act(storage: _Storage) -> str:
             laid_out = []
-            while files:  # freeing 100,000 of them takes a while, too
+            # The list is emptied in this thread, as even freeing 100,000 entries takes a while.
+            while files:
                 laid_out += [(blob_of(file), file.path) for file in files.popleft()]
             return storage.checkouts.create(wanted, laid_out, format_id(request))
 
@@ -170,7 +184,7 @@ class ShamanStorage:
     # --- maintenance
 
     async def run(self) -> None:
-        """Maintain the storage until cancelled; only one node of a farm may."""
+        """Maintain the storage until cancelled. Only one node of a farm may do so at a time."""
         self._next_collection_s = clock.steady_s() + FIRST_COLLECTION_S
         await repeat(
             lambda: self.maintain(clock.steady_s(), clock.now_ms()),
@@ -179,7 +193,7 @@ class ShamanStorage:
         )
 
     async def maintain(self, steady_s: float, now_ms: int) -> None:
-        """Delete leftovers, and unneeded files if it is time."""
+        """Delete leftovers of interrupted uploads and, when that is due, unneeded files."""
         now = self._settings.now
         if not now.shaman_enabled:
             return
@@ -208,7 +222,7 @@ class ShamanStorage:
         def act(storage: _Storage) -> None:
             jobs = f"{storage.path}/jobs"
             if not Path(jobs).is_dir():
-                return  # it is unknown which files are in use
+                return  # Without the folder of jobs it is unknown which files are in use.
             done = collect_garbage(storage.blobs, jobs, before_s, stop.is_set, needed)
             log.info("%d unneeded files (%d bytes) deleted", done.blobs, done.size_bytes)
 
@@ -216,7 +230,7 @@ class ShamanStorage:
         try:
             await self._in_thread(act)
         finally:
-            stop.set()  # if this is cancelled, the next manager deletes the rest
+            stop.set()  # A cancellation stops the thread, and the next manager deletes the rest.
 
 
 def _unstored(blobs: BlobStore, blob: Blob) -> ShamanFileStatus:

@@ -22,7 +22,7 @@ from flamenco_p2p.store.reads.files import UndeliveredResults
 
 USUAL_DELIVERY_S: Final = 3.0
 REPORT_LASTS_S: Final = 10.0
-TASKS_WATCHED: Final = 50  # the first ones of each job that have undelivered results
+TASKS_WATCHED: Final = 50  # Only this many tasks with undelivered results are watched in each job.
 
 
 class _Report(NamedTuple):
@@ -36,8 +36,10 @@ class TransferWatch(ManagerPart):
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
         self._reports: dict[NodeId, _Report] = {}
-        self._first_seen_s: dict[JobId, dict[tuple[TaskKey, int], float]] = {}  # by task and epoch
-        self._has_news = True  # an idle node reads nothing
+        # This holds when each job's undelivered results were first seen, by their task and epoch.
+        self._first_seen_s: dict[JobId, dict[tuple[TaskKey, int], float]] = {}
+        # The tables are read only after an event, so that an idle node reads nothing.
+        self._has_news = True
 
     def on_tables_replaced(self) -> None:
         self._has_news = True
@@ -65,7 +67,10 @@ class TransferWatch(ManagerPart):
         self._bus.publish(events.AwaitedTransfersChanged(job=job) for job in changed)
 
     def _stalled_machines(self) -> dict[JobId, list[StalledMachine]]:
-        """Return the machines that lack files. `FileAvailability` explains holders that are off."""
+        """Return, for each job, the machines whose download of its files has stalled.
+
+        Downloads from machines that are off are left out, as `FileAvailability` explains those.
+        """
         machines = defaultdict(list)
         for node, stall in self._stalls(Purpose.TASK):
             job = self._live_state.jobs.get(stall.job)
@@ -79,7 +84,7 @@ class TransferWatch(ManagerPart):
         self._has_news = False
         late, watched = {}, set()
         for job_id, receiver in (await self._files.jobs_to_deliver()).items():
-            if receiver is None:  # people download its results
+            if receiver is None:  # No node receives this job's results; people download them.
                 continue
             job = await self._reads.job(job_id)
             if job is None or job.is_deleted:
@@ -90,7 +95,8 @@ class TransferWatch(ManagerPart):
             if self._track_wait(job, first) < USUAL_DELIVERY_S:
                 continue
             results = await self._late_results(job, receiver, first)
-            if results.files:  # else they are only parts of an image
+            # Otherwise only slices of an image are undelivered, which people never get.
+            if results.files:
                 late[job_id] = results
         self._first_seen_s = {job: self._first_seen_s.get(job, {}) for job in watched}
         return late
@@ -109,7 +115,9 @@ class TransferWatch(ManagerPart):
         count = await self._files.count_undelivered(job.id)
         responding, holders = self._responding(), set[NodeId]()
         for results in first:
-            if responding.isdisjoint(results.holders):  # then no download is even tried
+            # No stall is reported for these results, as no download is tried while all their
+            # holders are off.
+            if responding.isdisjoint(results.holders):
                 holders.update(results.holders)
         for node, stall in self._stalls(Purpose.DELIVERY):
             if (node, stall.job) == (receiver, job.id):

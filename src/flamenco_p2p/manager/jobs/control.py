@@ -1,7 +1,7 @@
 """What people can do with jobs and tasks: pause, cancel, requeue, prioritize, delete and more.
 
-Each request becomes decisions with all values fixed, and carries a request id: when it is repeated
-after a lost answer, it takes effect only once.
+Each request becomes decisions with all values fixed. It carries a request id, so that it takes
+effect only once when it is repeated after a lost answer.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ TASK_OUTCOMES = {
 }
 MAX_REMOVAL_S = 0.5
 FIRST_BACKOFF_MS, MAX_BACKOFF_MS = 1000, 600_000
-_LEVEL_WAIT_S = 5.0  # a new farm raises its level after a moment
+_LEVEL_WAIT_S = 5.0  # A new farm needs a moment to raise its tables to the newest version.
 _LEVEL_POLL_S = 0.05
 
 
@@ -116,7 +116,8 @@ async def require_overrides_known(reads: FarmReads) -> None:
 @dataclass(eq=False)
 class JobControl(ManagerPart):
     _requeue_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
-    # For those of their jobs that arrive later, below `LATEST_REQUESTS`.
+    # This remembers a request to a whole set for those of its jobs that are submitted later. From
+    # the level `LATEST_REQUESTS` on, the farm's tables do that instead.
     desired_of_sets: dict[str, DesiredState | None] = field(default_factory=dict)
 
     async def job(self, job_id: JobId) -> Job:
@@ -125,7 +126,10 @@ class JobControl(ManagerPart):
     async def set_job_status(
         self, job_id: JobId, status: JobStatus, reason: str, request: RequestId
     ) -> None:
-        """Carry out what setting this status means. Raises `Unknown`, `Unfitting`."""
+        """Resume, pause, cancel, fail or requeue a job, according to the requested status.
+
+        Raises `Unknown` and `Unfitting`.
+        """
         job = await self.job(job_id)
         action = rules.job_action(status, job.status)
         if action is None:
@@ -142,7 +146,8 @@ class JobControl(ManagerPart):
         if action in (rules.JobAction.CANCEL, rules.JobAction.FAIL):
             await self._end_stranded_attempts(job_id)
         if action is rules.JobAction.CANCEL and is_last_task(job, await self._videos.of_job(job)):
-            # The job was finished before, and must not look canceled for the sake of its video.
+            # Only the final video is canceled: the job was finished before, and must not look
+            # canceled.
             key = TaskKey(job_id, FINAL_VIDEO_TASK)
             await self.set_task_status(key, TaskStatus.COMPLETED, activity, request)
             return
@@ -155,9 +160,10 @@ class JobControl(ManagerPart):
         await self._proposer.propose(decision, request=request)
 
     async def _end_stranded_attempts(self, job: JobId, tasks: Collection[int] = ()) -> None:
-        """End those of absent machines at their loss; else the time since would count as work.
+        """End a job's attempts on absent machines, dated to when those machines went missing.
 
-        `tasks`: only at these; none: in the whole job.
+        Otherwise the time since then would count as work. If `tasks` is not empty, only attempts at
+        these tasks are ended.
         """
         in_job = (one for one in self._claims.leases.values() if one.task.job == job)
         leases = [one for one in in_job if not tasks or one.task.no in tasks]
@@ -171,7 +177,7 @@ class JobControl(ManagerPart):
                     await self._proposer.propose(decision)
 
     async def jobs_of_set(self, set_id: str) -> list[Job]:
-        """Return those that are not deleted, oldest first. Raises `Unknown`."""
+        """Return the jobs of a set that are not deleted, oldest first. Raises `Unknown`."""
         ids, _ = await self._lists.job_ids(JobQuery(set_id=set_id))
         if not (jobs := await self._lists.jobs(ids)):
             raise Unknown("There is no such set.", remedy="Its jobs may have been deleted.")
@@ -180,15 +186,19 @@ class JobControl(ManagerPart):
     async def set_status_of_set(
         self, set_id: str, status: JobStatus, reason: str, request: RequestId
     ) -> None:
-        """Raises `Unknown`, and `Unfitting` for a status that people cannot set."""
+        """Request a status for all jobs of a set.
+
+        Raises `Unknown`, and `Unfitting` for a status that people cannot set.
+        """
 
         async def change(job: JobId) -> None:
-            with suppress(Unknown, Unfitting):  # it has ended meanwhile
+            with suppress(Unknown, Unfitting):  # The job has ended meanwhile.
                 await self.set_job_status(job, status, reason, derive_request_id(request, job))
 
         action = rules.job_action(status, JobStatus.QUEUED)
         await self.jobs_of_set(set_id)
-        # Before the jobs are listed, so that each is either in the list or sees this.
+        # The request is noted before the jobs are listed, so that a job that is being submitted is
+        # either in the list or sees the note.
         if await self._reads.level() < LATEST_REQUESTS:
             self.desired_of_sets[set_id] = DESIRED.get(action) if action else None
         elif action in rules.INITIAL_STATES:
@@ -196,22 +206,29 @@ class JobControl(ManagerPart):
             await self._proposer.propose(note, request=derive_request_id(request, b"set"))
         jobs = await self.jobs_of_set(set_id)
         affected = affected_statuses(status, [job.status for job in jobs])
-        # All at once, or a worker of one job would begin the next one.
+        # All jobs change at once. Otherwise a worker that loses one job would begin the next.
         await run_together(change(job.id) for job in jobs if job.status in affected)
 
     async def requeue(self, job_id: JobId, activity: str, request: RequestId) -> None:
-        """Requeue the tasks that did not succeed; all of a completed job. Raises `Unknown`."""
+        """Requeue a job's unsuccessful tasks, or all tasks if the job is completed.
+
+        Raises `Unknown`.
+        """
         epoch = (await self.job(job_id)).epoch + 1
         decision = jd.RequeueJob(job=job_id, epoch=epoch, activity=activity)
         await self._proposer.propose(decision, request=request)
 
     async def edit(self, job_id: JobId, edit: JobEdit, request: RequestId) -> None:
-        """Raises `Unknown`, and `Conflict` while some members do not know one of the values."""
+        """Change the editable fields of a job, such as its priority.
+
+        Raises `Unknown`, and `Conflict` while some members are too old for one of the fields.
+        """
         await self.job(job_id)
         decision: AnyDecision = jd.EditJob(job=job_id, edit=edit)
         if not edit.values:
             return
-        if edit.priority is not UNSET and len(edit.values) == 1:  # all versions know this
+        # Members of every version understand `SetPriority`.
+        if edit.priority is not UNSET and len(edit.values) == 1:
             decision = jd.SetPriority(job=job_id, priority=edit.priority)
         else:
             remedy = f"Update them to change a job's {' and '.join(edit.values)}."
@@ -228,9 +245,10 @@ class JobControl(ManagerPart):
     async def delete(
         self, job_id: JobId, request: RequestId, *, lose_results: bool = False
     ) -> None:
-        """Request that housekeeping deletes a job permanently. Raises `Unknown`.
+        """Request that a job is deleted permanently, once all its results are delivered.
 
-        It does so once all results are delivered. `lose_results`: delete them now.
+        With `lose_results`, the job is removed at once, and undelivered results are lost. Raises
+        `Unknown`.
         """
         job = await self.job(job_id)
         if job.delete_requested_ms is None:
@@ -241,7 +259,7 @@ class JobControl(ManagerPart):
             await self._proposer.propose(jd.RemoveJob(job=job_id), request=removal)
 
     async def _hide_awaited(self, jobs: Collection[JobId], request: RequestId) -> None:
-        """Take those jobs out of all lists that will stay until their results are delivered."""
+        """Hide those of the jobs from all lists that must stay to deliver their results."""
         awaited = await self._files.awaiting_delivery(jobs)
         hidden = {b"bin" + job: jd.SetDeleted(job=job, deleted=True) for job in sorted(awaited)}
         await self._propose_all(hidden, request)
@@ -249,10 +267,10 @@ class JobControl(ManagerPart):
     async def delete_many(
         self, last_ms: int, request: RequestId, *, include_active: bool, is_retry: bool
     ) -> None:
-        """Delete the jobs permanently that have ended and not changed since `last_ms`.
+        """Permanently delete the jobs that have ended and have not changed since `last_ms`.
 
-        `include_active`: also jobs that have not ended. `is_retry`: finding none is no error, since
-        the first try may have deleted them. Raises `NoSuchJobs`.
+        With `include_active`, jobs that have not ended are deleted, too. Raises `NoSuchJobs` if
+        there are none, except with `is_retry`, since the first try may have deleted them.
         """
         jobs = await self._lists.unchanged_since(last_ms, with_unended=include_active)
         if not jobs and not is_retry:
@@ -278,9 +296,9 @@ class JobControl(ManagerPart):
     async def set_tag(
         self, job_id: JobId, tag: TagId | None, name: str, request: RequestId
     ) -> None:
-        """Give a job only to workers with a tag: by its id, else by its name; neither: to all.
+        """Restrict a job to the workers with a tag, given by its id or else by its name.
 
-        Raises `Unknown` for the job, `NoSuchTag`.
+        Without either, all workers may get the job. Raises `Unknown` for the job, and `NoSuchTag`.
         """
         await self.job(job_id)
         tags = self._live_state.tags
@@ -302,7 +320,7 @@ class JobControl(ManagerPart):
         await self._proposer.propose(decision, request=request)
 
     async def set_overrides(self, job_id: JobId, overrides: Overrides, request: RequestId) -> None:
-        """Render what is left of a job with these overrides, including its present frames.
+        """Render the rest of a job with these overrides, restarting the frames that are running.
 
         Raises `Unknown`, `Refused`, and `Conflict` while some members do not know overrides.
         """
@@ -328,9 +346,12 @@ class JobControl(ManagerPart):
     async def clear_blocks(
         self, job_id: JobId, blocks: Collection[tuple[WorkerId, str]], request: RequestId
     ) -> None:
-        """Let workers have tasks of a type in a job again. Raises `Unknown`.
+        """Unblock workers, so that they get a job's tasks of the given types again.
 
-        Workers that are not blocked here may be named: another part of a split farm may block them.
+        Raises `Unknown`.
+
+        `blocks` may name workers that are not blocked here, since another part of a split farm may
+        have blocked them.
         """
         await self.job(job_id)
         known = {*await self._reads.blocked_workers(job_id)} | {
@@ -351,7 +372,10 @@ class JobControl(ManagerPart):
     async def set_task_status(
         self, key: TaskKey, status: TaskStatus, reason: str, request: RequestId
     ) -> None:
-        """Carry out what setting this status means. Raises `Unknown`, `Unfitting`."""
+        """Requeue, cancel, fail or complete a task, according to the requested status.
+
+        Raises `Unknown` and `Unfitting`.
+        """
         task, _ = await self.task(key)
         if (action := rules.task_action(status, task.status)) is None:
             return
@@ -367,7 +391,7 @@ class JobControl(ManagerPart):
             await self._proposer.propose(decision, request=request)
         except Conflict:
             now, _ = await self.task(key)
-            # Farms with older members refuse a status that is set already.
+            # Farms with older members refuse a status that the task already has, which is no error.
             if status is not now.status:
                 raise
 
@@ -403,7 +427,7 @@ class JobControl(ManagerPart):
         *,
         confirms: bool = False,
     ) -> None:
-        async with self._requeue_lock:  # each requeue needs its own epoch
+        async with self._requeue_lock:  # Each requeue needs an epoch of its own.
             pauses: set[int] = set()
             if is_in_review(await self.job(job_id)):
                 tests = await self._reads.reviewed_tasks(job_id)
@@ -430,7 +454,7 @@ class JobControl(ManagerPart):
         raise Conflict("The job keeps changing.", remedy="Try again in a moment.")
 
     async def accept_farm(self, farm: FarmId, name: str, request: RequestId) -> None:
-        """Accept another farm; the two merge when they meet."""
+        """Allow a merge with another farm; the two farms merge when they meet."""
         await self._proposer.propose(AcceptFarmMerge(farm=farm, name=name), request=request)
 
     async def trust_networks(self, network_ids: Iterable[str], request: RequestId) -> None:
@@ -445,24 +469,27 @@ class JobControl(ManagerPart):
                 await self._proposer.propose(reset, request=derive_request_id(part_request))
 
     async def distrust_networks(self, network_ids: Iterable[str], request: RequestId) -> None:
-        """Close an open farm on these networks again."""
+        """Withdraw the trust in these networks, so that an open farm is closed on them again."""
         change = ChangeSettings(values={DISTRUSTED_PREFIX + one: "true" for one in network_ids})
         await self._proposer.propose(change, request=request)
 
 
 @dataclass(eq=False)
 class JobRemoval(ManagerPart):
-    """A deleted job can be restored until it is deleted permanently; then its rows are removed."""
+    """Removes the rows, logs and checkouts of jobs that were deleted permanently."""
 
     _shaman: ShamanStorage
-    _to_release: dict[JobId, Job] = field(default_factory=dict)  # they still have their checkouts
+    # These jobs stay until their Shaman checkouts are removed.
+    _to_release: dict[JobId, Job] = field(default_factory=dict)
     _released: set[JobId] = field(default_factory=set)
-    _backoffs: dict[JobId, tuple[int, int]] = field(default_factory=dict)  # until when, how long
+    # After a failed removal, this holds the time of the job's next try, and the length of the
+    # pause.
+    _backoffs: dict[JobId, tuple[int, int]] = field(default_factory=dict)
 
     async def check(self) -> None:
         """Remove permanently deleted jobs for half a second; the next round continues.
 
-        Those with undelivered results stay until these have arrived.
+        A job with undelivered results stays until these have arrived.
         """
         until_s = clock.steady_s() + MAX_REMOVAL_S
         jobs = self._live_state.jobs.values()
@@ -483,14 +510,14 @@ class JobRemoval(ManagerPart):
                     return
 
     async def release_checkouts(self, now_ms: int) -> None:
-        """Remove the checkouts of those jobs; after a failure, with a longer delay each time."""
+        """Remove the Shaman checkouts of deleted jobs; after each failure, wait longer to retry."""
         for job in list(self._to_release.values()):
             until_ms, pause_ms = self._backoffs.get(job.id, (0, FIRST_BACKOFF_MS // 2))
             if now_ms < until_ms:
                 continue
             try:
                 await self._shaman.remove_checkout(job.spec.shaman_checkout_id)
-            except Exception as error:  # the other jobs are not affected
+            except Exception as error:  # One job's failure must not affect the other jobs.
                 pause_ms = min(2 * pause_ms, MAX_BACKOFF_MS)
                 self._backoffs[job.id] = (now_ms + pause_ms, pause_ms)
                 name, unforeseen = job.spec.name, not isinstance(error, FarmError)
@@ -508,5 +535,6 @@ async def resume_for_test(proposer: Proposer, job: JobId, request: RequestId) ->
         job=job, desired=DesiredState.ACTIVE, activity="", by_itself=True,
         cause=Cause.TEST_REPEATED,
     )  # fmt: skip
-    with requested_by(None):  # in the journal, a person's resuming reads as approval
+    # No person is named, as the journal would show a person's resuming as an approval.
+    with requested_by(None):
         await proposer.propose(decision, request=derive_request_id(request, b"test"))

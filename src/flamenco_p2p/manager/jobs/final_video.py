@@ -26,14 +26,18 @@ class FinalVideos(ManagerPart):
     _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     async def make(self, job_id: JobId, request: RequestId) -> TaskKey:
-        """Return the video's task. Raises `Unknown`, `Refused` and `Conflict`."""
+        """Request the final video of a finished job, and return the task that makes it.
+
+        Raises `Unknown`, `Refused` and `Conflict`.
+        """
         key = TaskKey(job_id, FINAL_VIDEO_TASK)
         await require_level(
             self._reads,
             FINAL_VIDEOS,
             "Update them under “Machines” on the page (`flamenco-p2p status` names them).",
         )
-        async with self._lock:  # else the second click of a double click would be refused
+        # Without the lock, the second click of a double click would be refused.
+        async with self._lock:
             job = await find_job(self._reads, job_id)
             videos = await self._videos.of_job(job, in_any_state=True)
             is_on_its_way = videos.is_requested and job.status in SCHEDULABLE
@@ -54,7 +58,7 @@ class FinalVideos(ManagerPart):
         return key
 
     def _require_machine(self, job: Job) -> None:
-        """Refuse a video for which a finished job would wait forever."""
+        """Raise `Conflict` if no machine can make a job's final video, as it would wait forever."""
         nodes, workers = self._nodes(), self._live_state.workers.values()
         if not any(can_render(job, one) and rules.can_make(one, nodes) for one in workers):
             raise Conflict(
@@ -63,7 +67,7 @@ class FinalVideos(ManagerPart):
             )
 
     async def _require_files(self, job: Job) -> None:
-        """Refuse a video that would keep its job waiting, or show the frames of another job."""
+        """Raise `Conflict` if a job's scene is unavailable, or its frames were replaced."""
         if job.spec.checkout is not None:
             holders = await self._files.locations(job.id)
             if not any(node.responds and node.id in holders for node in self._nodes()):

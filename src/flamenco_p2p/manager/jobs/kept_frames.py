@@ -1,4 +1,4 @@
-"""Completes the tasks of a new job's kept frames, and answers questions about such frames."""
+"""Lets a new job keep frames of an earlier version, and answers questions about such frames."""
 
 from __future__ import annotations
 
@@ -43,7 +43,10 @@ class Keeping(ManagerPart):
         self._kept = KeptReads(self._reads)
 
     async def finished_frames(self, job_id: JobId) -> FinishedFrames:
-        """Return what a later version can keep, with this system's paths. Raises `Refused`."""
+        """Return the frames of a job that a later version can keep, with this system's paths.
+
+        Raises `Refused`.
+        """
         await require_level(self._reads, KEPT_FRAMES, _UPDATE)
         job, workers = await find_job(self._reads, job_id), self._live_state.workers.values()
 
@@ -66,7 +69,10 @@ class Keeping(ManagerPart):
         )
 
     async def prepare(self, spec: JobSpec, keep: Keep) -> JobSpec:
-        """Return a job that keeps frames, and gets the Blender of these. Raises `Refused`."""
+        """Check the frames that a new job wants to keep, and mark its spec as keeping them.
+
+        The job also gets the Blender that has rendered these frames. Raises `Refused`.
+        """
         await require_level(self._reads, KEPT_FRAMES, _UPDATE)
         if not keep.files:
             raise Refused("Their files are not listed.", remedy="Submit the .blend with `submit`.")
@@ -82,7 +88,10 @@ class Keeping(ManagerPart):
         )
 
     async def with_blender_of_passes(self, spec: JobSpec) -> JobSpec:
-        """Return a job that gets the Blender of its raw passes, or has none if none can be used."""
+        """Return a job's spec with the Blender that has made the raw passes that the job reuses.
+
+        If the passes cannot be used, the spec is returned without them.
+        """
         source = spec.finish_again.sources[0].job_id if spec.finish_again else ""
         earlier = await self._reads.job(JobId(parse_id(source) or b""))
         if earlier is None or await self._reads.level() < RAW_PASSES:
@@ -98,7 +107,10 @@ class Keeping(ManagerPart):
         return await find_job(self._reads, JobId(parse_id(job_id) or b""))
 
     async def complete_tasks(self, job: JobId, keep: Keep) -> None:
-        """Call this when all tasks of a job are stored, before it becomes visible."""
+        """Mark the tasks of a new job's kept frames as completed, and copy their thumbnails.
+
+        Call this when all tasks of the job are stored, before the job becomes visible.
+        """
         tasks = await self._kept.frame_tasks(job)
         files = {one.frame: one for one in keep.files if str(one.frame) in tasks}
         node = parse_id(keep.node) if keep.files[0].results else None

@@ -1,6 +1,7 @@
 """Gives kept frames the thumbnails that the manager lacked when their job was submitted.
 
-Workers upload thumbnails after their tasks, and the machines that store them may have been away.
+A thumbnail may have been missing because workers upload it after its task, or because the machines
+that store it were away.
 """
 
 from __future__ import annotations
@@ -25,7 +26,10 @@ class KeptThumbnails(ManagerPart):
         self._kept = KeptReads(self._reads)
 
     async def copy_missing(self, job_id: JobId) -> None:
-        """Raises `OSError`."""
+        """Copy the thumbnails that a job's kept frames lack from earlier versions.
+
+        Raises `OSError`.
+        """
         job = await self._reads.job(job_id)
         if not (job and job.spec.keeps and self.is_managing):
             return
@@ -36,7 +40,10 @@ class KeptThumbnails(ManagerPart):
                 await self._copy(source.job, job_id, missing)
 
     async def _copy(self, earlier: JobId, job: JobId, frames: Set[int]) -> None:
-        """A picture may have had another number, so it is found by its files."""
+        """Copy the thumbnails of some frames from the `earlier` job.
+
+        Frames are matched by their files, as a picture may have had another frame number there.
+        """
         numbers = {_files(one): one.frame for one in await self._kept.finished_frames(earlier)}
         tasks, copies = await self._kept.frame_tasks(job), []
         for one in await self._kept.finished_frames(job):

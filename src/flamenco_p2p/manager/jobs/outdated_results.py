@@ -1,7 +1,7 @@
-"""Brings merged jobs in line with people's latest requests, which one part of the farm lacked.
+"""After a merge, applies people's latest requests to jobs that a separated part has rendered.
 
 A merge keeps every finished task. But a frame may lack overrides that were set elsewhere meanwhile,
-a video may show other pictures than those that count, and a job may have missed a request.
+a video may show frames that were replaced, and a job may have missed a request.
 """
 
 from __future__ import annotations
@@ -35,16 +35,19 @@ LACKS_INPUTS: Final = "The last steps were requeued, as a separated machine lack
 @dataclass(eq=False)
 class OutdatedResults(ManagerPart):
     _merged: set[JobId] = field(default_factory=set)
-    _is_new_manager: bool = True  # the last one may have been stopped right after a merge
+    # A new manager checks recent merges, as the former one may have stopped right after a merge.
+    _is_new_manager: bool = True
     _wake: asyncio.Event = field(default_factory=asyncio.Event)
 
     def on_event(self, event: JobMerged | JobChanged) -> None:
-        """Act at once: until then the job may seem to be done."""
+        """Check a merged or revived job at once, since it may wrongly look finished until then."""
         if isinstance(event, JobMerged):
             self._merged.add(event.job)
         elif event.previous is JobStatus.CANCELED or (
             event.previous is event.job.status is JobStatus.COMPLETED
-        ):  # it may be requeued or restored, and was left as it was until now
+        ):
+            # Canceled and deleted jobs are skipped after a merge, and this job may just have been
+            # requeued or restored.
             self._merged.add(event.job.id)
         else:
             return
@@ -57,18 +60,22 @@ class OutdatedResults(ManagerPart):
         if self._is_new_manager:
             self._merged.update(await self._history.merged_lately(clock.now_ms() - RECENT_MS))
             self._is_new_manager = False
-        jobs, self._merged = self._merged, set()  # more rows may arrive meanwhile
+        # The set is replaced first, as further jobs may be merged during the loop.
+        jobs, self._merged = self._merged, set()
         sets: set[str] = set()
         for job_id in sorted(jobs):
             try:
                 await self._follow_requests(job_id, sets)
                 await self._requeue(job_id)
-            except FarmError as error:  # the job or the manager has changed meanwhile
+            except FarmError as error:  # The job or the manager has changed meanwhile.
                 log.debug("%s", error)
                 self._merged.add(job_id)
 
     async def _follow_requests(self, job_id: JobId, sets: set[str]) -> None:
-        """`sets`: those that have done so."""
+        """Apply requests that a job has missed in a split farm, such as a cancellation of its set.
+
+        `sets` collects the sets that were already handled, so that each is handled once.
+        """
         if (job := await self._reads.job(job_id)) and await self._reads.level() >= LATEST_REQUESTS:
             member = job.spec.in_set
             if member.id not in sets if member else job.desired is DesiredState.CANCELED:
@@ -82,7 +89,8 @@ class OutdatedResults(ManagerPart):
         frames, videos = await self._history.outdated(job_id)
         if frames or videos:
             why = LACKS_OVERRIDES if frames else LACKS_INPUTS
-            decision = ExtendJob(  # unlike `RequeueTasks`, it sets the job's activity
+            # `ExtendJob` is used because, unlike `RequeueTasks`, it sets the job's activity.
+            decision = ExtendJob(
                 job=job_id, payload=NO_TASKS, again=(*frames, *videos), epoch=job.epoch + 1,
                 activity=why, by_itself=True,
             )  # fmt: skip

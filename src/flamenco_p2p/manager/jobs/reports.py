@@ -65,7 +65,8 @@ from flamenco_p2p.wire.tasks import render_task_worker
 
 Explain = Callable[[JobFacts], Awaitable[JobFacts]]
 
-_MOST_FAILED_TASKS: Final = 50  # a worker that fails more is blocked from their job long before
+# A worker is blocked from a job long before it has failed this many tasks.
+_MOST_FAILED_TASKS: Final = 50
 
 
 @dataclass(eq=False)
@@ -88,9 +89,13 @@ class JobReports(ManagerPart):
         return self._live_state.with_current_steps(await find_job(self._reads, job_id))
 
     async def details(self, job_id: JobId, explain: Explain | None = None) -> JobDetails:
-        """`explain`: adds the facts that only a whole view needs."""
+        """Return all details of one job, as the API shows them.
+
+        `explain` adds further facts, which only the full view of a job needs.
+        """
         job = await find_job(self._reads, job_id)
-        # At once: a task that ends meanwhile would count neither as running nor as done.
+        # Both are read without an `await` in between. Otherwise a task that ends meanwhile would
+        # count neither as running nor as done.
         [listed], at_work = self._live_state.facts([job]), self._active_workers(job_id)
         tasks = await self.lists.task_counts(job)
         blocked = await self._reads.blocked_workers(job_id)
@@ -116,7 +121,7 @@ class JobReports(ManagerPart):
         )
 
     async def with_results(self, facts: JobFacts) -> JobFacts:
-        """Add what there is to know about a job's results."""
+        """Return a job's facts with those about its results, such as copied frames and videos."""
         job, summary = facts.job, facts.summary
         copies = await self._history.copies(job) if job.held_frames else (0, 0.0)
         videos = await self._videos.of_job(job)
@@ -138,13 +143,16 @@ class JobReports(ManagerPart):
         )
 
     def _running(self, job: JobId) -> list[Claim]:
-        """Return a job's leases, except those that are held, or whose worker is absent."""
+        """Return a job's leases, except those that are suspended or whose worker is absent."""
         leases = (one for one in self._claims.leases.values() if one.task.job == job)
         absent = self._live_state.absent
         return [one for one in leases if one.suspended_ms is None and one.worker not in absent]
 
     def _only_frame(self, job: Job) -> FrameProgress | None:
-        """Return none for a divided image: Blender's progress is that of some samples or rows."""
+        """Return the progress of a job's frame if exactly one task is running; otherwise None.
+
+        A divided image has no such progress, as its Blender reports only on some samples or rows.
+        """
         leases = [one for one in self._claims.leases.values() if one.task.job == job.id]
         if len(leases) != 1 or (job.spec.type == IMAGE_JOB_TYPE and not job.undivided):
             return None
@@ -152,11 +160,13 @@ class JobReports(ManagerPart):
         return frame if frame and frame.is_evaluating is UNSET else None
 
     async def _remarks(self, job: Job, videos: JobVideos) -> list[Notice]:
-        late = "" if videos.final else late_remark(job)  # a later request has moved the job's end
+        # A final video that was requested later has moved the job's end, so lateness is unknown.
+        late = "" if videos.final else late_remark(job)
         remarks = [version_remark(job, self._live_state.workers.values()), late]
         if job.status is JobStatus.COMPLETED and job.desired is DesiredState.CANCELED:
             remarks.append("It was canceled, but finished anyway, perhaps by a separated machine.")
-        is_script = job.spec.type == RUNS_SCRIPT  # people can stop it before more work is lost
+        # Remarks on a script are shown early, so that people can stop it before more work is lost.
+        is_script = job.spec.type == RUNS_SCRIPT
         if is_script and job.spec.checkout is not None:
             remarks.append(await self._remark_on_files(job))
         notices = [said(one) for one in remarks if one]
@@ -216,7 +226,10 @@ class JobReports(ManagerPart):
         return job, (*reasons, NOT_APPROVED) if pause and job.tally.active else reasons
 
     async def _failed_all(self, job: Job, types: Iterable[str]) -> frozenset[WorkerId]:
-        """Return the workers that have failed every ready task; none if there are many tasks."""
+        """Return the workers that have failed every ready task of a job.
+
+        The result is empty for a job with many ready tasks, as reading them all would be slow.
+        """
         if job.tally.ready > _MOST_FAILED_TASKS:
             return frozenset()
         failed = [
@@ -241,14 +254,18 @@ class JobReports(ManagerPart):
         return task, job, waiting_reasons.task_waiting_reasons(expected, facts, context)
 
     async def _scheduling_context(self, job: Job, *tasks: Task) -> FarmContext:
-        """Return what explains why these tasks wait, of which each has another type."""
+        """Collect the facts about the farm that explain why a job's tasks wait.
+
+        Each of `tasks` must have a different type.
+        """
         provider_trouble = await self._provider.trouble_for(job.id)
         competes = self._workers.rivals_of(job)
         ahead, place = self._fair_queue.place_of(job, competes)
         state = self._live_state
         waiting_jobs = state.waiting_jobs
         workers = sorted(state.workers.values(), key=lambda worker: (worker.name, worker.id))
-        ended = self._provider.demand.ended_workers()  # nobody can wake these
+        # Nobody can wake temporary machines that have ended.
+        ended = self._provider.demand.ended_workers()
         return FarmContext(
             workers=tuple(one for one in workers if one.id not in ended),
             work={one.id: work for one in workers if (work := self._work_of(one.id, job.id))},
@@ -286,7 +303,7 @@ class JobReports(ManagerPart):
         )
 
     def _work_of(self, worker: WorkerId, preferred: JobId) -> JobWork | None:
-        """Return a worker's tasks in one job."""
+        """Return a worker's tasks in the job `preferred`, or else in another of its jobs."""
         if not (leases := sorted(self._claims.leases_of(worker), key=lambda one: one.task)):
             second = self._live_state.availability_of(worker).second_attempt
             return second and JobWork(second.job, ())
@@ -297,7 +314,8 @@ class JobReports(ManagerPart):
     async def _wake_times(self, job: Job, workers: list[Worker]) -> dict[WorkerId, WakeTime]:
         if not (times := await self._sleep_scheduler.wake_times(workers, clock.now_ms())):
             return {}
-        now = await asyncio.to_thread(local_time, job, clock.now_ms())  # may read its time zone
+        # This runs in a thread, as it may read the job's time zone from disk.
+        now = await asyncio.to_thread(local_time, job, clock.now_ms())
         return {
             id_: WakeTime(at_ms, time_text(local_time(job, at_ms), now))
             for id_, at_ms in times.items()
@@ -319,7 +337,10 @@ class JobReports(ManagerPart):
     async def machine_time(
         self, job_id: JobId
     ) -> tuple[reports.MachineTime, reports.MachineTime | None, reports.RenderingReport | None]:
-        """Return a job's time, that of its file's previous job, and its own share of rendering."""
+        """Return a job's machine time, that of its file's previous job, and a report.
+
+        The report says which share of the job's time was spent on rendering.
+        """
         job = await self._job(job_id)
         absent = self._live_state.absent_since_ms
         this, before = await self._history.machine_time(job, clock.now_ms(), absent)
@@ -336,7 +357,7 @@ class JobReports(ManagerPart):
 
 
 class JobError(NamedTuple):
-    """Equal failures, which frames have failed for good and why, and what removes the cause."""
+    """A group of equal failures, a sentence on the frames that failed for good, and the repair."""
 
     group: reports.ErrorGroup
     failure: str
@@ -359,7 +380,9 @@ class Repairs(ManagerPart):
         errors = []
         for group in groups:
             concerned = [failed[no] for no in tasks_to_describe(group) if no in failed]
-            if is_past := group.example.is_requeued:  # a later failure has another cause
+            # The group's tasks were requeued since, so if they have failed again, that has another
+            # cause.
+            if is_past := group.example.is_requeued:
                 concerned = []
             names, frames = [one.name for one in concerned], [one.frames for one in concerned]
             # Tasks that are tried again by themselves need no repair.
@@ -386,7 +409,8 @@ class Repairs(ManagerPart):
         [(_, summary)] = self._live_state.with_summaries([job])
         offered = [summary.repair, *(error.repair for error in errors)]
         is_offered = kind in {one.kind for one in offered if one is not None}
-        # A repeated request goes on where it was interrupted.
+        # A repeated request is accepted even if the repair is no longer offered, so that it can
+        # finish its remaining steps.
         if not is_offered and not await self._reads.knows_request(request):
             raise Conflict(
                 "This repair does not apply to the job any more.", remedy="Look at the job again."
@@ -412,5 +436,8 @@ def _has_only(group: reports.ErrorGroup, tasks: Set[int]) -> bool:
 
 
 def _is_quick_to_read(job: Job) -> bool:
-    """Return whether all attempts of a job may be read; the add-on asks every second."""
+    """Return whether a job's attempts may all be read for its details.
+
+    Large running jobs are spared, because the add-on asks for the details every second.
+    """
     return job.status is JobStatus.COMPLETED or job.tally.total <= MAX_TASKS_TO_NAME

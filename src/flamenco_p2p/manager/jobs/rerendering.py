@@ -1,8 +1,9 @@
 """Renders frames of a submitted job again, or adds frames to it.
 
-The job's script runs once for these frames and once for another one; what follows from the two
-results is in rules/jobs/rerendering. The script gets the settings that it left at the submission,
-with other frames. What it changes in them now is dropped, because a job's settings are fixed.
+The job type's script runs once for the requested frames and once for some other frame.
+`rules/jobs/rerendering` compares the two results to find the tasks of the requested frames. The
+script gets the settings that it left at the submission, with other frames. Changes that it makes to
+them now are dropped, because a job's settings are fixed.
 """
 
 from __future__ import annotations
@@ -51,12 +52,12 @@ class Rerendering(ManagerPart):
     _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     async def render_frames(self, job_id: JobId, frames: str, request: RequestId) -> RerenderResult:
-        """Render these frames, and what is made from them.
+        """Render some frames of a job again or add them, and redo what is made from them.
 
         Raises `Unknown`, `Refused` if the frames or the job type do not allow it, and `Conflict` if
         the job is canceled or being deleted.
         """
-        async with self._lock:  # else two requests for a new frame would both add it
+        async with self._lock:  # Without the lock, two requests for a new frame would both add it.
             job = await find_job(self._reads, job_id)
             _require_extendable(job)
             wanted = parse_frames(frames)
@@ -68,7 +69,8 @@ class Rerendering(ManagerPart):
             digest = hashlib.sha256(request).digest()
             first = rules.first_task_number(digest, tasks, await self._lists.added_tasks(job_id))
             plan = rules.plan_rerender(tasks, {task.name for task in other_tasks}, existing, first)
-            job = await find_job(self._reads, job_id)  # it may have been approved meanwhile
+            # The job is read again, as its test frames may have been approved meanwhile.
+            job = await find_job(self._reads, job_id)
             tests: set[int] = set()
             cause = Cause.RESUMED
             if is_in_review(job):
@@ -97,9 +99,9 @@ class Rerendering(ManagerPart):
     async def _test_tasks(
         self, job_id: JobId, frames: set[int], requeued: Sequence[int]
     ) -> set[int]:
-        """Return the tasks that test any of these frames, and their pause.
+        """Return the test tasks that render any of these frames, and the pause after them.
 
-        A plan lacks small test frames: the script creates them only at the submission.
+        `requeued` lacks small test frames, because the script creates those only at the submission.
         """
         numbers: set[int] = set()
         for task in await self._reads.reviewed_tasks(job_id):
@@ -134,7 +136,7 @@ class Rerendering(ManagerPart):
         return await asyncio.to_thread(decode_tasks, pages)
 
     async def _extend(self, extension: ExtendJob, request: RequestId) -> None:
-        """Propose it for the job's next epoch."""
+        """Propose a job's extension for its next epoch; retry if that epoch was just used."""
         for _ in range(MAX_ATTEMPTS):
             job = await find_job(self._reads, extension.job)
             _require_extendable(job)
@@ -161,7 +163,7 @@ def _require_extendable(job: Job) -> None:
 
 
 def decode_tasks(pages: Sequence[bytes]) -> list[rules.CompiledTask]:
-    """Return the tasks in pages of a compiled job. Blocks."""
+    """Decode the pages of a compiled job into tasks with their dependencies. This blocks."""
     tasks: list[PackedTask] = []
     predecessors: dict[int, list[int]] = {}
     for payload in pages:

@@ -49,7 +49,7 @@ from flamenco_p2p.wire.jobs import parse_conditions_change
 
 
 class Submission(Struct, frozen=True, kw_only=True):
-    """A job as it is submitted. `spec.settings`: before the script ran."""
+    """A job as it is submitted, with the settings from before its job type's script has run."""
 
     job: JobId
     spec: JobSpec
@@ -65,7 +65,8 @@ class JobSubmitter(ManagerPart):
     _control: JobControl
     _keeping: Keeping
     _being_submitted: dict[JobId, asyncio.Event] = field(default_factory=dict)
-    _reserved: set[str] = field(default_factory=set)  # output paths of jobs that are being stored
+    # These are the output paths of the jobs that are being stored.
+    _reserved: set[str] = field(default_factory=set)
 
     async def check(self, submission: Submission) -> None:
         """Compile a submission and discard the result. Raises what `submit` would."""
@@ -76,7 +77,7 @@ class JobSubmitter(ManagerPart):
         async with self._compiler.compile(request) as compiled:
             await self._checked_conditions(submission, compiled)
             async for _ in compiled.pages:
-                pass  # reading the pages finds tasks that cannot be stored
+                pass  # Reading the pages raises an error for a task that cannot be stored.
 
     async def submit(self, submission: Submission) -> Job:
         """Submit a job; when this returns, it is durable and its tasks can be given out.
@@ -92,14 +93,19 @@ class JobSubmitter(ManagerPart):
                 await require_overrides_known(self._reads)
             submission, created_ms = await self._with_kept_frames(submission), clock.now_ms()
             while not await self._store(submission, created_ms):
-                created_ms += 1000  # job types name a folder after the second
+                # The output path was taken. Job types put the time into it, so the next second
+                # gives another path.
+                created_ms += 1000
             job = await self._reads.job(submission.job)
         if job is None:
             raise InternalError("The job was submitted, but it is gone.", remedy="Submit it again.")
         return job
 
     async def _with_kept_frames(self, submission: Submission) -> Submission:
-        """A job that cannot keep its frames renders them, and says why."""
+        """Prepare a submission for keeping frames of an earlier version.
+
+        If the frames cannot be kept, the job renders them and gets a warning that says why.
+        """
         spec, keep = submission.spec, submission.keep
         try:
             spec = await self._keeping.prepare(spec, keep) if keep else spec
@@ -129,7 +135,7 @@ class JobSubmitter(ManagerPart):
             ended.set()
 
     async def _store(self, submission: Submission, created_ms: int) -> bool:
-        """Compile and store a job; return False if another one has its output path."""
+        """Compile and store a job; return False if another job has the same output path."""
         job, submitted = submission.job, await self._within_level(submission.spec)
         request = compile_request(job, submitted, created_ms, submission.type_etag)
         async with self._compiler.compile(request) as compiled:
@@ -152,9 +158,10 @@ class JobSubmitter(ManagerPart):
                     jd.CompleteJob(job=job, task_count=compiled.task_count)
                 )
             except NotManager:
-                raise  # the next manager gets the whole job again, and starts over
+                raise  # The next manager gets the whole submission again, and starts over.
             except BaseException:
-                with suppress(FarmError):  # else housekeeping removes it later
+                # If this fails, housekeeping removes the incomplete job later.
+                with suppress(FarmError):
                     await self._proposer.propose(jd.AbandonJob(job=job))
                 raise
         if (now := await self._desired_state(submitted)) is not desired:
@@ -163,7 +170,10 @@ class JobSubmitter(ManagerPart):
         return True
 
     async def _within_level(self, spec: JobSpec) -> JobSpec:
-        """Return a job without what the farm cannot store yet. Its frames are the same."""
+        """Return a job's spec without the features that the farm's tables cannot store yet.
+
+        The job still renders the same frames.
+        """
         level = await self._reads.level()
         if spec.finish_again:
             spec = await self._keeping.with_blender_of_passes(spec)
@@ -171,7 +181,7 @@ class JobSubmitter(ManagerPart):
         return structs.replace(spec, **{name: UNSET for name in levels if level < levels[name]})
 
     async def _with_drawing_card(self, spec: JobSpec) -> JobSpec:
-        """Keep a job that draws from machines that would do so in software, if others need not."""
+        """Require a graphics card for an EEVEE job, if any suitable machine can draw on one."""
         is_needed = (
             spec.device.eevee
             and has_drawing_card(spec, self._live_state.workers.values())
@@ -186,21 +196,26 @@ class JobSubmitter(ManagerPart):
         return structs.replace(spec, shot=shot)
 
     async def _desired_state(self, spec: JobSpec) -> DesiredState:
-        """A job follows an earlier request to its set; from `LATEST_REQUESTS` on, by its rows."""
+        """Return the state in which a new job starts, following earlier requests to its set.
+
+        For example, a job that arrives after its set was paused is paused, too. From the level
+        `LATEST_REQUESTS` on, the farm's tables do this instead.
+        """
         if not (member := spec.in_set) or await self._reads.level() >= LATEST_REQUESTS:
             return spec.desired
         known = self._control.desired_of_sets
-        if member.id not in known:  # an earlier manager may have got the request
+        # An earlier manager may have received the request, so it is inferred from the set's jobs.
+        if member.id not in known:
             ids, _ = await self._lists.job_ids(JobQuery(set_id=member.id))
             known.setdefault(member.id, stopped_as(await self._lists.jobs(ids)))
         return known[member.id] or spec.desired
 
     @asynccontextmanager
     async def _reserve(self, job: JobId, submitted: bytes, final: bytes) -> AsyncIterator[bool]:
-        """Reserve a job's output path until it is stored; yield False if it is another job's.
+        """Reserve a job's output path during its submission; yield False if the path is taken.
 
-        `submitted`, `final`: the job's settings before and after its script ran. A path without the
-        time is the artist's choice, and always free.
+        `submitted` and `final` are the job's settings before and after its script ran. A path
+        without `{timestamp}` is the artist's own choice, and always counts as free.
         """
         path = _output_path(final)
         if "{timestamp}" not in _output_path(submitted):
@@ -230,7 +245,8 @@ class JobSubmitter(ManagerPart):
                 number = 0
                 async for part in compiled.pages:
                     if writing is not None:
-                        await writing  # reads only one page ahead
+                        # Waiting for the previous page keeps the compiler only one page ahead.
+                        await writing
                     number += 1
                     page = jd.AddTasks(job=job, slice=number, payload=part)
                     writing = group.create_task(self._proposer.propose(page))
@@ -249,7 +265,8 @@ def compile_request(
 
 
 def _final_spec(spec: JobSpec, compiled: CompiledJob) -> JobSpec:
-    # Job types add 1 for test frames. The queue does so by itself, and people see their own number.
+    # Job types add 1 to the priority for test frames. That is undone here, since the queue does the
+    # same by itself and people should see the priority that they chose.
     has_test = "test_first" in msgspec.json.decode(compiled.settings)
     is_for_test = has_test and compiled.priority == spec.priority + 1
     return structs.replace(
@@ -262,6 +279,6 @@ def _final_spec(spec: JobSpec, compiled: CompiledJob) -> JobSpec:
 
 
 def _output_path(settings: bytes) -> str:
-    """Return the output path in a job's settings; many disks ignore the case of names."""
+    """Return a job's output path in lower case, since many disks ignore the case of names."""
     path = msgspec.json.decode(settings, type=dict[str, object]).get(OUTPUT_PATH_SETTING)
     return path.casefold() if isinstance(path, str) else ""

@@ -22,15 +22,17 @@ from flamenco_p2p.farm.levels import VERSION_NUMBERS
 from flamenco_p2p.farm.text import job_title
 from flamenco_p2p.rules.jobs.shots import ShotFile, continues, shot_file
 
-MAX_RENUMBERED: Final = 500  # as many jobs as a page gets at first
+MAX_RENUMBERED: Final = 500  # This is as many jobs as the web page loads at first.
 
-_Place = tuple[int, JobId]  # when the job was created
+# A job's place among the versions of its shot is its creation time and its id.
+_Place = tuple[int, JobId]
 
 
 @dataclass
 class _Shot:
     places: list[_Place] = field(default_factory=list)
-    scenes: Counter[str] = field(default_factory=Counter)  # how many jobs render each
+    # This counts the shot's jobs by their scene.
+    scenes: Counter[str] = field(default_factory=Counter)
     by_number: dict[int, set[JobId]] = field(default_factory=dict)
 
     @property
@@ -48,7 +50,7 @@ class JobVersions:
         self._renumbered.clear()
 
     def number(self, job: JobId) -> int:
-        """Return a job's version; 0 if its shot has had no other one."""
+        """Return a job's version number; 0 if the job is the only version that its shot has had."""
         if (known := self._jobs.get(job)) is None:
             return 0
         places = self._shot_of(known).places
@@ -57,12 +59,16 @@ class JobVersions:
         return bisect_left(places, (known.created_ms, job)) + 1
 
     def scene(self, job: JobId) -> str:
-        """Return a job's scene if other versions render another one; else ""."""
+        """Return a job's scene if its shot's versions render different scenes; otherwise ""."""
         known = self._jobs.get(job)
         return known.scene if known and self._shot_of(known).is_mixed else ""
 
     def origin(self, job: JobId) -> str:
-        """Return what tells a job from those to which a split farm has given the same number."""
+        """Return a label that tells a job from others with its version number; "" if unique.
+
+        The parts of a split farm can give out the same number. The label is the submitter or a
+        short id.
+        """
         if (known := self._jobs.get(job)) is None or not known.number:
             return ""
         if not (twins := self._shot_of(known).by_number[known.number] - {job}):
@@ -90,18 +96,22 @@ class JobVersions:
         return found[0].shot if found else spec.name
 
     def renumbered(self, from_ms: int, until_ms: int) -> set[JobId]:
-        """Return the jobs whose title another job changed in this time; they have no event."""
+        """Return the jobs whose title changed in this period because another job came or went.
+
+        No event announces such a change.
+        """
         return {job for at_ms, job, _ in self._renumbered if from_ms <= at_ms <= until_ms}
 
     def renumbered_by(self, others: Set[JobId]) -> set[JobId]:
         return {job for _, job, other in self._renumbered if other in others}
 
     def add(self, version: ShotVersion) -> None:
-        """Note a job, which may be known already."""
+        """Add a job to its shot, or update it if it is already known."""
         job = version.job
         if self._jobs.get(job) == version:
             return
-        self.remove(job)  # a merge may replace its submission with that of another branch
+        # A merge may replace the job's data with that from another part of the farm.
+        self.remove(job)
         self._jobs[job] = version
         shot = self._shots.setdefault((version.shot, version.project), _Shot())
         at, was_mixed = bisect_left(shot.places, (version.created_ms, job)), shot.is_mixed
@@ -123,7 +133,10 @@ class JobVersions:
             del self._shots[version.shot, version.project]
 
     def follow_level(self, level: int) -> None:
-        """Keep the counted numbers, as the tables do when they reach `VERSION_NUMBERS`."""
+        """Fix the version numbers that were only counted so far, once the farm stores them.
+
+        The tables do the same when they reach the level `VERSION_NUMBERS`.
+        """
         for one in [*self._jobs.values()] if level >= VERSION_NUMBERS else ():
             self.add(structs.replace(one, number=self.number(one.job)))
 
@@ -131,7 +144,7 @@ class JobVersions:
         return self._shots[version.shot, version.project]
 
     def _note_other_titles(self, shot: _Shot, changed: ShotVersion, at: int) -> None:
-        """Note the jobs whose titles may change with a job that comes or goes at an index."""
+        """Record the jobs whose titles may change when a version comes or goes at index `at`."""
         first = 0 if len(shot.places) == 1 else max(at, len(shot.places) - MAX_RENUMBERED)
         twins = shot.by_number.get(changed.number, ()) if changed.number else ()
         others, now_ms = {*twins, *(job for _, job in shot.places[first:])}, clock.now_ms()

@@ -19,10 +19,14 @@ from flamenco_p2p.rules.settings.validation import shorten
 class ConditionChanges(ManagerPart):
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
-        self._lock = asyncio.Lock()  # two changes that are checked at once could make a cycle
+        # Two changes that are checked at the same time could together make a cycle.
+        self._lock = asyncio.Lock()
 
     async def change(self, job_id: JobId, change: ConditionsChange, request: RequestId) -> None:
-        """Change some conditions of a job. Raises `Unknown`, and what `check` does."""
+        """Change some conditions of a job.
+
+        Raises `Unknown` for the job, and `Refused` as `check` does.
+        """
         async with self._lock:
             job = await find_job(self._reads, job_id)
             await self.check(job_id, change, known=job.conditions.after)
@@ -31,7 +35,10 @@ class ConditionChanges(ManagerPart):
                 await self._proposer.propose(decision, request=request)
 
     async def continue_anyway(self, job_id: JobId, request: RequestId) -> None:
-        """Remove the dependencies that block a job; if none does, all that it waits for."""
+        """Let a waiting job go on, by removing the dependencies that cannot be met without help.
+
+        If it has no such dependency, all its dependencies and its start time are removed.
+        """
         if await self._reads.knows_request(request):
             return
         job = await find_job(self._reads, job_id)
@@ -44,7 +51,10 @@ class ConditionChanges(ManagerPart):
     async def check(
         self, job: JobId, change: ConditionsChange, known: Iterable[JobDependency] = ()
     ) -> None:
-        """Raise `Refused` for a cycle, an unknown job or limit. `known`: its dependencies."""
+        """Raise `Refused` if new conditions make a cycle, or name an unknown job or limit.
+
+        `known` are the job's present dependencies, which are not checked again.
+        """
         if change == NO_CHANGE:
             return
         if change.done_by_ms is not None:

@@ -1,6 +1,7 @@
-"""Watches jobs with a deadline: adds probes to them, and offers fewer samples if they are late.
+"""Watches jobs with a deadline, and offers fewer samples if they would be late.
 
-Such a job never waits for an answer. It renders as it is, and begins anew if people accept.
+It measures this with *probes*: test frames with fewer samples that it adds to the job. A job never
+waits for an answer to the offer. It renders as submitted, and begins anew if people accept.
 """
 
 from __future__ import annotations
@@ -53,10 +54,14 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.own_folders import Contents, delete_paths, is_link
 
 _LONGEST_PAUSE_MS: Final = 60_000
-_OFFER_STANDS_MS: Final = 600_000  # people look at it meanwhile
-_RESTART_MS: Final = 10_000  # for so long, a job without machines may only see their restart
-_PAUSE_PER_JOB_MS: Final = 200  # after a change of the farm: each check plays the whole queue
-_RECENT_TASKS: Final = 300  # machines may have become slower
+# An offer stays unchanged for up to this long, so that people can consider it.
+_OFFER_STANDS_MS: Final = 600_000
+# A job may lack machines for this long only because they are restarting.
+_RESTART_MS: Final = 10_000
+# After a change of the farm, checks wait this long for each watched job, as each check simulates
+# the whole queue.
+_PAUSE_PER_JOB_MS: Final = 200
+_RECENT_TASKS: Final = 300  # Older timings are ignored, as machines may have become slower.
 _JUST_BEGUN_MS: Final = 5000
 _PROBE_PRIORITY: Final = 1000
 _UNSUCCESSFUL: Final = (TaskState.FAILED, TaskState.CANCELED)
@@ -67,9 +72,12 @@ _FAR_S: Final = 100 * 365 * 24 * 3600
 @dataclass(eq=False)
 class Deadlines(ManagerPart):
     _forecast: Forecast
-    _checked: dict[JobId, tuple[int, object, int]] = field(default_factory=dict)  # see `_is_due`
-    _farm: tuple[int, object] = (0, None)  # since when it is in which state
-    _endless: dict[JobId, int] = field(default_factory=dict)  # since when
+    # For each job, this holds the time of its last check, and its state and finished tasks then.
+    _checked: dict[JobId, tuple[int, object, int]] = field(default_factory=dict)
+    # This holds when the result of `_farm_state` last changed, and that result.
+    _farm: tuple[int, object] = (0, None)
+    # This holds since when each job has had no foreseeable end, as for lack of machines.
+    _endless: dict[JobId, int] = field(default_factory=dict)
 
     async def check(self, now_ms: int) -> None:
         jobs = self._live_state.jobs
@@ -82,20 +90,26 @@ class Deadlines(ManagerPart):
             self._farm = now_ms, farm
         for job in watched:
             if (known := rules.outlook_of(job)) and self._is_due(job, known, len(watched), now_ms):
-                with suppress(Conflict, Unknown):  # it has changed meanwhile
+                with suppress(Conflict, Unknown):  # The job has changed meanwhile.
                     await self._update(job, known, now_ms)
         probed = {one.task.job for one in self._claims if one.role is TaskRole.PROBE}
         for job_id in probed | self._checked.keys():
-            if job_id in jobs and not jobs[job_id].conditions.done_by_ms:  # it was removed
+            # Somebody has removed the job's deadline.
+            if job_id in jobs and not jobs[job_id].conditions.done_by_ms:
                 with suppress(Conflict, Unknown):
                     tasks = await DeadlineReads(self._reads).frame_tasks(job_id)
                     await self._drop_probes(job_id, tasks, TaskState.WAITING, *_UNSUCCESSFUL)
                     await self._delete_shared_probes(job_id)
-                    if job_id not in probed:  # else its picture may be saved yet
+                    # A probe that is still running may save another picture, so such a job is
+                    # checked again.
+                    if job_id not in probed:
                         self._checked.pop(job_id, None)
 
     async def _delete_shared_probes(self, job_id: JobId) -> None:
-        """Other probes were never delivered."""
+        """Delete a job's test pictures from the shared folder.
+
+        Jobs with copied files need no cleaning, as their test pictures are never delivered.
+        """
         with suppress(Unknown, OSError, drives.NotAnswering):
             if (await find_job(self._reads, job_id)).spec.checkout is not None:
                 return
@@ -108,7 +122,7 @@ class Deadlines(ManagerPart):
                 await drives.run(Path(path).parent, _delete_probes, Path(path).parent)
 
     def _farm_state(self) -> object:
-        """Return what changes the outlook of all jobs at once."""
+        """Return the facts about the farm whose change affects the deadlines of all jobs."""
         state = self._live_state
         there = (one for one in state.awake_workers() if one not in state.absent)
         return (
@@ -124,23 +138,27 @@ class Deadlines(ManagerPart):
         has_changed = state != last_state or (is_measuring and job.tally.done != last_done)
         is_unsure = job.id in self._endless and known.state is not DeadlineState.LATE
         pause_ms = _pause_ms(known, now_ms, _RESTART_MS if is_unsure else _LONGEST_PAUSE_MS)
-        if known.state is DeadlineState.OFFER:  # it leaves a tenth of the time to spare
+        # An offer leaves a tenth of the time to spare, so it holds for that long.
+        if known.state is DeadlineState.OFFER:
             pause_ms = min(_OFFER_STANDS_MS, (known.done_by_ms - last_ms) // 10)
         if last_ms < self._farm[0]:
             pause_ms = min(pause_ms, (watched - 1) * _PAUSE_PER_JOB_MS)
-        least_ms = job.tally.total // 1000 * 1000  # each check reads all tasks
+        # Large jobs are checked less often, as each check reads all their tasks.
+        least_ms = job.tally.total // 1000 * 1000
         if abs(now_ms - last_ms) < max(least_ms, 0 if has_changed else pause_ms):
             return False
         self._checked[job.id] = now_ms, state, job.tally.done
         return True
 
     async def _update(self, job: Job, known: DeadlineOutlook, now_ms: int) -> None:
-        if is_last_task(job, await self._videos.of_job(job)):  # the deadline was for its frames
+        # Only the final video is left, and the deadline applied to the frames.
+        if is_last_task(job, await self._videos.of_job(job)):
             return
         if (found := await self._find(job, known, now_ms)) is None:
             return
         is_trying = found.state is DeadlineState.MEASURING and found.end_ms > found.done_by_ms
-        if is_trying and self._is_outranked(job):  # the warning cannot wait for its probes
+        # The job's probes would wait behind other jobs, so people are warned without them.
+        if is_trying and self._is_outranked(job):
             why = "Jobs with a higher priority go first."
             found = structs.replace(found, state=DeadlineState.LATE, why=why)
         due = await asyncio.to_thread(local_time, job, min(known.done_by_ms, now_ms + _YEAR_MS))
@@ -152,7 +170,11 @@ class Deadlines(ManagerPart):
             await self._proposer.propose(jd.SetOutlook(job=job.id, outlook=outlook, news=news))
 
     def _is_early(self, job: Job, own: Remaining) -> bool:
-        """Return whether a job is about to be measured, and none of its set has been."""
+        """Return whether it is too early to call a job late that has not begun.
+
+        That is so if the job is about to be measured, and no other job of its set has been
+        measured.
+        """
         others = rules.outlooks_in_set(job, self._live_state.jobs.values())
         is_new = all(one.state is DeadlineState.MEASURING for one in others)
         state = self._live_state
@@ -172,7 +194,10 @@ class Deadlines(ManagerPart):
         )
 
     async def _find(self, job: Job, known: DeadlineOutlook, now_ms: int) -> DeadlineOutlook | None:
-        """Return a job's present outlook, and add the probes that it needs; None: nothing new."""
+        """Work out whether a job meets its deadline, and add the test frames needed to tell.
+
+        Returns None if there is nothing new to say.
+        """
         outlook = partial(DeadlineOutlook, done_by_ms=known.done_by_ms, samples=known.samples)
         left_s = (known.done_by_ms - now_ms) / 1000
         queue, own, estimate = await self._forecast.place_of(job)
@@ -194,20 +219,23 @@ class Deadlines(ManagerPart):
             end_ms = _instant_ms(now_ms, end_s)
             return outlook(state=DeadlineState.LATE, end_ms=end_ms, why="Its turn comes too late.")
         tasks = await DeadlineReads(self._reads).frame_tasks(job.id) if known.samples else []
-        await self._drop_probes(job.id, tasks, *_UNSUCCESSFUL)  # they would fail their job
-        if left_s <= 0:  # no value can help any more
+        # Unsuccessful probes would make their job fail.
+        await self._drop_probes(job.id, tasks, *_UNSUCCESSFUL)
+        if left_s <= 0:  # The deadline has passed, so fewer samples cannot help any more.
             await self._drop_probes(job.id, tasks, TaskState.WAITING)
         if left_s > 0 and any(one.is_probe and one.state is TaskState.WAITING for one in tasks):
             return outlook(end_ms=known.end_ms)
         if tasks and left_s > 0:
-            if await self._reads.pending_pause(job.id):  # it would hold the probes
+            # Probes cannot run before the job's test frames are approved.
+            if await self._reads.pending_pause(job.id):
                 return outlook(why="Its time is measured once its test frames are approved.")
             found = await self._search(job, known, tasks, queue, own, left_s)
         elif estimate.likely_s is not None:
             state = DeadlineState.LATE if estimate.likely_s > left_s else DeadlineState.ON_TIME
             found = Finding(state, estimate.likely_s)
         else:
-            least_s = (estimate.earliest_s or 0) if own.step_time else 0  # else it is only a guess
+            # Without a measured step, the estimate is only a guess and must not make the job late.
+            least_s = (estimate.earliest_s or 0) if own.step_time else 0
             found = Finding(DeadlineState.MEASURING if left_s > least_s else DeadlineState.LATE)
         if found.probes:
             await self._add_probes(job, tasks, found)
@@ -247,7 +275,8 @@ class Deadlines(ManagerPart):
             start_s=median_low([one.start_s for one in probes if one.start_s] or [0.0]),
             rendered=rendered_share(structs.replace(job, steps_done=0), held),
         )  # fmt: skip
-        own = own._replace(at_once=1.0)  # the times of probes are shares of a machine already
+        # The measured times already allow for tasks that share a machine.
+        own = own._replace(at_once=1.0)
         rest = own._replace(steps=min(own.steps, len(shot.remaining)), tasks=len(waiting))
         whole = own._replace(steps=len(shot.frames), tasks=len(frames), running_s=())
         copies_again = await self._reads.level() >= RESTARTED_HOLDS
@@ -263,7 +292,8 @@ class Deadlines(ManagerPart):
 
     async def _add_probes(self, job: Job, tasks: Sequence[rules.FrameTask], found: Finding) -> None:
         model, *_ = await find_task(self._reads, TaskKey(job.id, min(tasks).no))
-        before = number_ranges(await DeadlineReads(self._reads).predecessors(model.key))  # a bake
+        # Probes wait for the same tasks as the first frame, such as a bake.
+        before = number_ranges(await DeadlineReads(self._reads).predecessors(model.key))
         page, used = TaskPage([], []), {one.no for one in tasks}
         for no, frame in rules.probe_numbers(found.samples, found.probes, used):
             name = f"test-{found.samples}-samples-{frame}"
@@ -276,14 +306,17 @@ class Deadlines(ManagerPart):
             job=job.id, payload=msgpack.encode(page), again=(), epoch=job.epoch + 1,
             activity=job.activity, cause=job.cause, by_itself=True,
         )  # fmt: skip
-        if rules.outlook_of(job):  # else probes would revive a job that has just ended
+        if rules.outlook_of(job):  # Probes must not revive a job that has just ended.
             await self._proposer.propose(extension)
         if found.end_s < inf:
             probes = {one.no for one in page.tasks} | {one.no for one in tasks if one.is_probe}
             await self._make_way(job, probes)
 
     async def _make_way(self, job: Job, probes: set[int]) -> None:
-        """Take back the frames that were reserved or begun since the last probes: people wait."""
+        """Take back a job's frames that are reserved or have just begun, so that probes go first.
+
+        People are waiting for the result of the probes.
+        """
         since_ms = clock.now_ms() - _JUST_BEGUN_MS
         frames = [c for c in self._claims if c.task.job == job.id and c.task.no not in probes]
         for one in frames:
@@ -325,9 +358,10 @@ class Deadlines(ManagerPart):
         return tuple(compared)
 
     async def accept(self, job_id: JobId, samples: int, request: RequestId) -> None:
-        """Render all frames with the offered samples. Raises `Unknown`, `Conflict`.
+        """Render all frames of a job again with the fewer samples that people have accepted.
 
-        An earlier offer counts, too: people get the picture that they have seen.
+        The samples of an earlier offer are accepted, too, so that people get the picture that they
+        have seen. Raises `Unknown` and `Conflict`.
         """
         if await self._reads.knows_request(request):
             return
@@ -356,7 +390,10 @@ def _output_of(commands: bytes) -> str:
 
 
 def _delete_probes(folder: Path) -> None:
-    """Delete unchanged probes in `test/180-samples`, and both folders if they are empty. Blocks."""
+    """Delete the test pictures in a folder such as `test/180-samples`, unless people changed them.
+
+    The folder and its parent are deleted if they are empty then. This blocks.
+    """
     pictures = [*filter(Writer.for_shared(folder, drives.progress).is_farms, folder.glob("*"))]
     if not is_link(folder):
         delete_paths(Contents(pictures, [folder, folder.parent]))
@@ -367,5 +404,5 @@ def _pause_ms(outlook: DeadlineOutlook, now_ms: int, longest_ms: int) -> int:
 
 
 def _instant_ms(now_ms: int, after_s: float) -> int:
-    """Return 0, which means unknown, for an instant that is too far away."""
+    """Return the instant `after_s` seconds from now; 0, meaning unknown, if it is too far away."""
     return now_ms + round(after_s * 1000) if after_s < _FAR_S else 0

@@ -1,7 +1,7 @@
-"""Tells `rules/queue/order` what happens in the farm, on every node.
+"""Keeps the order of jobs (`rules/queue/order`) up to date with the farm's events, on every node.
 
-The standings are counted from the attempts at the start, after a merge and when the agreed shares
-change. In between they follow the leases.
+The accounts' machine times are recounted from the stored attempts at the start, after a merge, and
+when the agreed shares change. In between they follow the running tasks.
 """
 
 from __future__ import annotations
@@ -23,10 +23,12 @@ from flamenco_p2p.store.reads.history import QueueReads
 
 
 class FairQueue(ManagerPart):
-    """The order of jobs. Its events must come before those of `live_state`.
+    """Decides which job gets the next machine, and counts the machines that each job has.
 
-    The keys of seats are a task (its lease), a worker and a task (chosen for it, not assigned yet),
-    or a worker (between two tasks).
+    It must get each event before `live_state` does, as it reads the state before the event.
+
+    A *seat* counts a machine towards a job. Its key is a task while that task runs, a worker and a
+    task while the task is chosen but not assigned, or a worker between two tasks.
     """
 
     def __init__(self, context: ManagerContext) -> None:
@@ -34,13 +36,14 @@ class FairQueue(ManagerPart):
         self.order = JobOrder(Ledger({}, 0))
         self._agreed: dict[str, int] = {}
         self._chosen: dict[TaskKey, WorkerId] = {}
-        self._between_tasks: dict[WorkerId, float] = {}  # since when
+        # This holds when each worker ended its last task.
+        self._between_tasks: dict[WorkerId, float] = {}
         self._open_file: dict[WorkerId, JobId] = {}
         self._outside: frozenset[NodeId] = frozenset()
         self._must_recount = False
 
     async def load(self) -> None:
-        """Start over with the live state. No events may arrive meanwhile."""
+        """Rebuild the order of jobs from the live state. No events may arrive meanwhile."""
         self.order = JobOrder(Ledger({}, 0))
         self._chosen.clear()
         self._between_tasks.clear()
@@ -70,7 +73,10 @@ class FairQueue(ManagerPart):
         return self.order.jobs.get(job.id) or self.entry(job)
 
     def jobs_for(self, worker: WorkerId | None) -> Iterator[QueuedJob]:
-        """Yield the jobs that a worker may get, the next one first; None: any idle worker."""
+        """Yield the jobs that a worker may get, the next job first.
+
+        None stands for any idle worker.
+        """
         last = None if worker is None else self._open_file.get(worker)
         job = None if last is None else self._live_state.jobs.get(last)
         open_job = job.id if job is not None and job.tally.ready else None
@@ -98,14 +104,14 @@ class FairQueue(ManagerPart):
         return limit_reason(*reached, holders)
 
     def place_of(self, job: Job, competes: Callable[[Job], bool]) -> tuple[list[Job], str]:
-        """Return the jobs that the next free machine would get before this one, and why.
+        """Return the jobs that the next free machine would get before `job`, and the reason.
 
-        A job that has machines is not behind those with which it takes turns. `competes`: whether
-        another job can have one of this job's machines.
+        A job that has machines is not behind the jobs with which it takes turns. `competes` tells
+        whether another job can use one of this job's machines.
         """
         order, own, ahead = self.order, self.entry(job), []
         if job.tally.active and order.reached_limit(own, None):
-            return [], ""  # it has all the machines that it may have
+            return [], ""  # The job already has all the machines that it may have.
         for one in order.for_machine(None, None, clock.steady_s()):
             if one.id == job.id:
                 break
@@ -122,7 +128,10 @@ class FairQueue(ManagerPart):
     def sharers(
         self, job: Job, ahead: Iterable[Job], competes: Callable[[Job], bool]
     ) -> tuple[str, ...]:
-        """Return who takes turns with a job's account, except those whose jobs are `ahead`."""
+        """Return the names of the people and projects that take turns with a job's account.
+
+        Accounts with a job in `ahead` are left out.
+        """
         own, jobs = self.entry(job), self._live_state.jobs
         accounts = {
             one.account
@@ -138,14 +147,14 @@ class FairQueue(ManagerPart):
     # --- seats
 
     def choose(self, worker: WorkerId, task: TaskKey, job: Job) -> None:
-        """Keep a seat for a worker until it gets this task, or until `give_up`."""
+        """Count a worker towards a job while a task is chosen for it but not assigned yet."""
         self.give_up(task)
         self._chosen[task] = worker
         self.order.seats.keep((worker, task), worker, self._known_entry(job))
         self._end_gap(worker)
 
     def give_up(self, task: TaskKey) -> None:
-        """Free the seat that was kept for a task."""
+        """Stop counting a worker towards a job, as the chosen task will not be assigned to it."""
         if (worker := self._chosen.pop(task, None)) is not None:
             self._leave((worker, task), worker)
 
@@ -166,7 +175,8 @@ class FairQueue(ManagerPart):
         self._end_gap(worker)
         if (lease := self._claims.lease_of(worker, task)) is not None:
             self.order.add_task_time(task.job, max(0, clock.now_ms() - lease.started_ms) / 1000)
-        self.order.charge(clock.steady_s())  # only the manager asks for the order
+        # Members never ask for the order of jobs, so they must charge machine time here.
+        self.order.charge(clock.steady_s())
         if (job := self.order.seats.leave(task, clock.steady_s())) is not None:
             self._between_tasks[worker] = clock.steady_s()
             self.order.seats.keep(worker, worker, job)

@@ -40,21 +40,22 @@ from flamenco_p2p.rules.queue import forecast as rules
 from flamenco_p2p.rules.queue.deadlines import with_known_end
 
 MAX_HISTORY_LOOKUPS: Final = 20
-"""For how many new jobs a forecast looks up a previous one: each look-up reads all jobs."""
+"""A forecast looks up earlier jobs for at most this many new jobs; each look-up reads all jobs."""
 
 _FEW_JOBS: Final = 20
 _KEPT_S_PER_JOB: Final = 0.02
-"""The forecast of more than a few jobs is used for a while, since it takes a while."""
+"""A forecast is reused this long for each job beyond `_FEW_JOBS`, as it is slow for many jobs."""
 
-_MEASURED_AGAIN: Final = 1.05  # when so many times as many frames are done
+# A job's step time is measured again when its finished frames have grown by this factor.
+_MEASURED_AGAIN: Final = 1.05
 
 _PLANNED_S: Final = 14 * 24 * 3600
 
-_Night = tuple[float, float]  # seconds from now
+_Night = tuple[float, float]  # The start and the end of a planned sleep are in seconds from now.
 
 
 class _Measure(NamedTuple):
-    done: int  # the frames that were done by then
+    done: int  # This many frames were done at the time of the measurement.
     step_time: StepEstimate | None
     at_once: float
     overrides: Overrides
@@ -107,7 +108,10 @@ class Forecast(ManagerPart):
         return [job for job in queue.jobs if not estimates[job.entry.id].is_failing]
 
     async def place_of(self, job: Job) -> tuple[rules.Queue, rules.Remaining | None, JobEstimate]:
-        """Return the queue, what is left of a job if it runs in it, and its estimate."""
+        """Return the queue, the remaining work of a job, and the job's estimate.
+
+        The remaining work is None if the job is not in the queue, or the farm is paused.
+        """
         queue, estimates = await self._estimates()
         own = next((one for one in queue.jobs if one.entry.id == job.id), None)
         if own is None or self._settings.now.is_paused:
@@ -190,7 +194,7 @@ class Forecast(ManagerPart):
         for lease in live_state.claims.leases.values():
             if (absence := live_state.absent.get(lease.worker)) is None:
                 leases[lease.task.job].append(lease)
-            else:  # its task begins anew
+            else:  # The worker is absent, so its task must be rendered from the start.
                 wait_s = 0 if lease.task in repeated else absence.requeue_in_s or 0
                 stranded[lease.task.job].append((wait_s, max(1, lease.steps_total)))
         pools, workers, periods = await self._pools(due.values())
@@ -205,7 +209,9 @@ class Forecast(ManagerPart):
             )
         jobs = [
             rules.Remaining(
-                self._fair_queue.entry(job)._replace(priority=job.priority),  # as after its test
+                # The forecast ignores the higher priority that a job has only during its test
+                # frames.
+                self._fair_queue.entry(job)._replace(priority=job.priority),
                 *remaining_work(job, [one.steps_total - one.steps_done for one in leases[job.id]]),
                 step_time=self._step_times[job.id].step_time,
                 at_once=self._step_times[job.id].at_once,
@@ -224,7 +230,7 @@ class Forecast(ManagerPart):
     async def _look_up_earlier_jobs(
         self, due: Mapping[JobId, Job], running_s: Mapping[JobId, Sequence[float]]
     ) -> None:
-        """Keep the times of previous jobs, and the step times, for as long as they apply."""
+        """Fetch earlier jobs' frame times for new jobs, and drop cached times that are stale."""
         step_times = self._step_times = {
             job: one
             for job, one in self._step_times.items()
@@ -245,7 +251,8 @@ class Forecast(ManagerPart):
     async def _measure(
         self, job: Job, leases: Sequence[Claim], workers: frozenset[WorkerId]
     ) -> _Measure:
-        if job.undivided:  # its empty slices say nothing about its images
+        # An image that cannot be divided has empty slices, whose times say nothing.
+        if job.undivided:
             return _Measure(0, None, 1.0, job.spec.overrides, workers)
         has_chunks = job.steps_total > job.tally.total
         tally = Tally(total=job.steps_total, done=job.steps_done) if has_chunks else job.tally
@@ -260,11 +267,12 @@ class Forecast(ManagerPart):
         own += [TaskDuration(one.steps_ms / 1000, one.steps_done, one.worker) for one in begun]
         measured = sum(max(1, one.steps) for one in own)
         if measured < min(MIN_FINISHED_TASKS, tally.done) and not job.held_frames:
-            tally = Tally(total=tally.total, done=measured)  # without tests and earlier overrides
+            # Test frames and frames with earlier overrides are done, but give no usable time.
+            tally = Tally(total=tally.total, done=measured)
         if earlier and is_slower_than(earlier, [one.step_s for one in own]):
             earlier = ()
         step_time = estimate_step(tally, own, earlier, workers)
-        at_once = 1.0  # the previous job's time is machine time
+        at_once = 1.0  # Times from an earlier job already allow for tasks that share a machine.
         if step_time and (is_reliable(tally) or not earlier):
             at_once = await self._history.tasks_at_once(job.id, clock.now_ms())
             if job.held_frames:
@@ -274,9 +282,10 @@ class Forecast(ManagerPart):
     async def _pools(
         self, jobs: Iterable[Job]
     ) -> tuple[dict[JobId, int], list[frozenset[WorkerId]], list[rules.Period]]:
-        """Return the number of each job's pool, the pools, and their sizes over time.
+        """Group the workers into pools, each with the machines that suit some jobs.
 
-        A pool is the machines that suit some jobs; the first one has all.
+        Returns the index of each job's pool, the pools, and their sizes over time. The first pool
+        has all machines.
         """
         groups = await self._by_nights()
         workers = [worker for _, some in groups for worker in some]
@@ -304,7 +313,10 @@ class Forecast(ManagerPart):
         )
 
     async def _by_nights(self) -> list[tuple[list[_Night], list[Worker]]]:
-        """Return the workers that are awake or will wake by themselves, by when they sleep."""
+        """Group the workers by sleep schedule; return each group's coming nights and workers.
+
+        Workers that sleep and will not wake by themselves are left out.
+        """
         now_ms = clock.now_ms()
         alike: dict[Hashable, list[Worker]] = {}
         for worker in self._live_state.responding_workers():
@@ -320,7 +332,9 @@ class Forecast(ManagerPart):
             ]
             has_begun = bool(nights) and nights[0][0] <= 0
             if _stays_awake(first):
-                groups.append((nights[has_begun:], [first, *others]))  # somebody may have woken it
+                # A worker that is awake during its night was probably woken by a person, so that
+                # night is ignored.
+                groups.append((nights[has_begun:], [first, *others]))
             elif has_begun:
                 groups.append((nights, [first, *others]))
         return groups
@@ -332,14 +346,17 @@ def _stays_awake(worker: Worker) -> bool:
 
 
 def _only_joins(job: Job) -> bool:
-    """Return whether an image lacks only its denoising, of which its slices tell nothing."""
+    """Return whether a divided image lacks only its last task, which joins and denoises the slices.
+
+    The times of the slices say nothing about how long that takes.
+    """
     return job.spec.type == IMAGE_JOB_TYPE and job.tally.done == job.tally.total - 1 >= SLICES
 
 
 def _periods(
     groups: Sequence[tuple[list[_Night], list[Worker]]], pools: Sequence[frozenset[WorkerId]]
 ) -> list[rules.Period]:
-    """Return how many machines each pool has; after the planned time, as on average."""
+    """Return how many machines each pool has over time; beyond `_PLANNED_S`, the average counts."""
     sizes = [[sum(one.id in pool for one in workers) for _, workers in groups] for pool in pools]
 
     def period(start_s: float, awake: Sequence[float]) -> rules.Period:

@@ -1,7 +1,8 @@
 """Tasks of the type `pause`: a job pauses there until somebody has reviewed its test frames.
 
 The manager completes these tasks itself; no worker gets them. The job type decides which frames
-come first, by the task's dependencies. Frames re-rendered after the approval do not pause it.
+come first, by the task's dependencies. Frames that are rendered again after the approval do not
+pause the job.
 """
 
 from __future__ import annotations
@@ -23,11 +24,11 @@ from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 
 
 class PauseTasks(ManagerPart):
-    """Pauses jobs at such tasks, and resumes them if nobody reviews them in time."""
+    """Pauses jobs after their test frames, and resumes them if nobody reviews these in time."""
 
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
-        self._due = set(self._live_state.jobs)  # jobs that may have reached such a task
+        self._due = set(self._live_state.jobs)  # These jobs may have reached a pause task.
 
     def on_event(self, event: TasksReady | JobChanged) -> None:
         match event:
@@ -69,7 +70,8 @@ class PauseTasks(ManagerPart):
             if failed := next((one for one in pause.tasks if one.state == TaskState.FAILED), None):
                 attempts = await self._history.attempts(TaskKey(job_id, failed.no))
                 own = (one.cause for one in reversed(attempts) if one.message == failed.activity)
-                error = next(own, said(failed.activity))  # a person has failed it
+                # If no attempt has this message, a person has marked the task as failed.
+                error = next(own, said(failed.activity))
                 why = str(Notice(causes.TEST_FAILED, {"error": str(error)}))
                 await self._proposer.propose(
                     FailJob(
@@ -78,13 +80,16 @@ class PauseTasks(ManagerPart):
                     )
                 )  # fmt: skip
                 return
-            reached = [pause.no]  # people have canceled the test frames that are missing
+            # People have canceled the missing test frames, so the job counts as having reached its
+            # pause.
+            reached = [pause.no]
         for no in reached:
             if (task_and_job := await self._reads.task(TaskKey(job_id, no))) is None:
                 continue
             task = task_and_job[0]
             if task.epoch == FIRST_EPOCH and job.desired is DesiredState.ACTIVE:
-                await self._lower_priority(job, task)  # first: a paused job is skipped
+                # The priority is lowered before the pause, because paused jobs are skipped here.
+                await self._lower_priority(job, task)
             is_test = task.epoch == FIRST_EPOCH or task.repeats_test
             if is_test and _can_wait(self._live_state.jobs.get(job_id, job)):
                 await self._set_state(job_id, DesiredState.PAUSED, "", Cause.TEST_FRAMES)
@@ -106,12 +111,12 @@ class PauseTasks(ManagerPart):
 
 
 def _can_wait(job: Job) -> bool:
-    """Return whether a job runs, and has a task beside its pause that no machine has begun."""
+    """Return whether a job is worth pausing: it is active, and has further tasks not yet begun."""
     left = job.tally.total - job.tally.done - job.tally.active
     return job.desired is DesiredState.ACTIVE and left > 1
 
 
 def _may_be_stuck(job: Job) -> bool:
-    """Return whether tasks that have ended without a result may keep a job from its pause."""
+    """Return whether failed or canceled tasks may keep a job from its pause for approval."""
     has_gaps = not job.tally.active and job.tally.failed + job.tally.canceled > 0
     return has_gaps and is_schedulable(job) and (job.epoch > FIRST_EPOCH or holds_later_tasks(job))

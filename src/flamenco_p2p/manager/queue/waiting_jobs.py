@@ -24,20 +24,22 @@ from flamenco_p2p.rules.workers.sleep import find_zone
 
 
 class WaitingJobs:
-    """`held`: the jobs of which no task may begin.
+    """Tracks which jobs wait for other jobs or for their start time.
 
-    The methods that change it return whether some job may go on that could not before.
+    `held` are the jobs of which no task may begin. `update` and `check_times` return whether some
+    job may go on that could not before.
     """
 
     def __init__(self, title: Callable[[JobId, str], str]) -> None:
         self._title = title
         self.held: set[JobId] = set()
         self.unfinished: dict[JobId, waiting.Unfinished] = {}
-        self._jobs: dict[JobId, Job] = {}  # with dependencies or a time, and not ended
+        # Only jobs that have not ended and have dependencies or a start time are listed.
+        self._jobs: dict[JobId, Job] = {}
         self._followers: dict[JobId, set[JobId]] = {}
 
     def load(self, alive: Iterable[Job], ended: dict[JobId, waiting.Unfinished]) -> None:
-        """Start over. `ended`: the failed and the canceled jobs."""
+        """Rebuild the state from the `alive` jobs, and the failed or canceled jobs in `ended`."""
         self.held.clear()
         self._jobs.clear()
         self._followers.clear()
@@ -64,13 +66,16 @@ class WaitingJobs:
         return self._judge([job.id, *followers]) or bool(followers)
 
     def remove(self, job: JobId) -> None:
-        """Note that a job is gone. Jobs that waited for it are paused by now."""
+        """Forget a job that was removed.
+
+        Its removal has already paused the jobs that waited for it.
+        """
         self.unfinished.pop(job, None)
         self._forget_dependencies(job)
         self._judge([job, *self.followers(job)])
 
     def check_times(self) -> bool:
-        """Free the jobs whose time has come."""
+        """Release the jobs whose start time has come; return whether there were any."""
         return self._judge([one for one in self.held if self._jobs[one].conditions.not_before_ms])
 
     def _forget_dependencies(self, job_id: JobId) -> None:
@@ -106,7 +111,7 @@ class WaitingJobs:
         return troubled or self._cycle(job)
 
     def _cycle(self, job: Job) -> list[JobDependency]:
-        """Return the dependencies that lead back to a job, as after a split of the farm."""
+        """Return a job's dependencies that wait for it in turn, as can happen after a merge."""
         later = reachable(self.followers(job.id), self.followers)
         return [one for one in self.unmet_dependencies(job) if one.job in later]
 
@@ -124,7 +129,7 @@ class WaitingJobs:
         return found
 
     def full_reason(self, job: Job) -> Reason | None:
-        """Return what a job waits for, and what has stopped its chain."""
+        """Return what a job waits for, and which job earlier in its chain needs a person."""
         reason = self.reason(job)
         if reason is None or reason.code is Code.HELD_UP:
             return reason
@@ -144,7 +149,7 @@ class WaitingJobs:
         return [] if job is None else [one.job for one in self.unmet_dependencies(job)]
 
     def explain(self, job: Job, summary: JobSummary) -> JobSummary:
-        """Return a job's summary with what it waits for, or with what it holds up."""
+        """Return a job's summary with what the job waits for, or with the jobs that it holds up."""
         if is_schedulable(job) and (reason := self.reason(job)) is not None:
             is_held_up = reason.code is Code.HELD_UP
             return structs.replace(

@@ -4,13 +4,16 @@
       ▲ ▼
     RESERVED
 
-Its tasks are taken out of the *index* of `ready_tasks`. There are three ways to give it up:
+A *claim* records that a worker has some tasks. These tasks are taken out of the *index* of ready
+tasks (`ready_tasks`). A claim can be given up in three ways:
 
-- `withdraw`, before it is confirmed, puts its first task back there.
-- `end_lease`, however the attempt has ended; an event tells the index if the task is ready again.
-- `end` is for extra work, which has taken nothing out.
+- `withdraw` takes back a claim that is not confirmed yet, and returns its first task to the index.
+- `end_lease` ends a confirmed claim, however its attempt has ended. If the task is ready again, an
+  event tells the index.
+- `end` is for extra work, which has taken nothing out of the index.
 
-It stays `LOST` while its worker may still report a batch. Then the rest of that is put back, too.
+A claim stays `LOST` while its worker may still report a batch. Afterwards the unfinished tasks of
+that batch return to the index, too.
 
 The farm's data knows only the first task of a confirmed claim: its *lease*. Every node follows the
 leases by events, in `live_state`. All the rest exists only in the manager's memory.
@@ -39,13 +42,16 @@ from flamenco_p2p.rules.plan.runs import BlenderId, Position
 from flamenco_p2p.wire.tasks import TaskUpdate
 
 RESERVED_S: Final = 12.0
-"""A reservation expires after this time. Workers renew it much sooner."""
+"""A worker's next task stays reserved for this long. Workers renew it much sooner."""
 REPORT_S: Final = 10.0
-"""How long a lost batch waits for its worker to report the finished frames."""
+"""A batch that was taken from a worker waits this long for the report of its finished frames."""
 
 
 class Candidate(NamedTuple):
-    """A task that was taken out of the index. `again`: the worker has failed it before."""
+    """A ready task that was chosen for a worker, and taken out of the index of `ready_tasks`.
+
+    `again` is True if the worker has failed this task before.
+    """
 
     job: JobId
     type: str
@@ -58,11 +64,13 @@ class Candidate(NamedTuple):
 
 
 class Stage(Enum):
-    CHOSEN = auto()  # the manager is about to assign or reserve it
-    RESERVED = auto()  # it follows the worker's present task; the worker may have begun it
-    CONFIRMED = auto()  # the worker may run it and report
-    LOST = auto()  # nobody else gets its batch until the worker has reported the finished frames
-    ENDED = auto()  # no longer in the table
+    CHOSEN = auto()  # The manager is about to assign or reserve the task.
+    # The task follows the worker's present task, and the worker may have begun it.
+    RESERVED = auto()
+    CONFIRMED = auto()  # The worker may run the task and report on it.
+    # The worker has lost the task, but keeps the batch until it has reported the finished frames.
+    LOST = auto()
+    ENDED = auto()  # The claim is no longer in the table.
 
 
 class Claim(Struct, eq=False):
@@ -72,35 +80,48 @@ class Claim(Struct, eq=False):
     task: TaskKey
     attempt: AttemptId
     stage: Stage = Stage.CHOSEN
-    chosen: Candidate | None = None  # None: not from this node's index
-    batch: dict[TaskKey, Candidate] = field(default_factory=dict)  # its other unfinished tasks
-    offer: Assignment | None = None  # the assignment, if it was made before the decision
-    after: TaskKey | None = None  # the task that it is reserved to follow
-    expiry: asyncio.TimerHandle | None = None  # of this stage
-    is_beside: bool = False  # for another Blender than the worker's first
-    hold_order: HoldOrder | UnsetType | None = UNSET  # as the worker has got it
-    pass_order: PassOrder | UnsetType | None = UNSET  # likewise
-    scene_order: SceneOrder | UnsetType | None = UNSET  # likewise
+    chosen: Candidate | None = None  # None unless this node has chosen the task.
+    # These are the other unfinished tasks that the worker renders together with the first.
+    batch: dict[TaskKey, Candidate] = field(default_factory=dict)
+    # This is the assignment if it was prepared before the decision, as for a reserved task.
+    offer: Assignment | None = None
+    after: TaskKey | None = None  # A reserved claim is to follow this task of the same worker.
+    expiry: asyncio.TimerHandle | None = None  # This timer ends a reserved or lost claim.
+    # True if the task is for a further Blender, which runs beside the worker's first.
+    is_beside: bool = False
+    # The three orders are kept as they were first sent to the worker, and are UNSET until then.
+    hold_order: HoldOrder | UnsetType | None = UNSET
+    pass_order: PassOrder | UnsetType | None = UNSET
+    scene_order: SceneOrder | UnsetType | None = UNSET
 
-    # From its confirmation on, as far as this node knows:
+    # The following fields are filled from the confirmation on, as far as this node knows them.
+
     name: str = ""
     role: TaskRole = TaskRole.OTHER
     frames: str = ""
-    has_seen_sign_on: bool = False  # of its worker, which may have restarted
-    confirmed_s: float = math.inf  # by the steady clock
-    started_ms: int = 0  # moved forward by suspensions
-    unseen_ms: int = 0  # of its run time, before the confirmation; its machine may have slept
-    suspended_ms: int | None = None  # since when a person needs the machine
+    # True if the worker has signed on since it got the task, so it may have restarted.
+    has_seen_sign_on: bool = False
+    confirmed_s: float = math.inf  # This instant is read from the steady clock.
+    # The start is moved forward by each suspension, so that suspended time is no run time.
+    started_ms: int = 0
+    # This much of the run time passed before this node knew the claim; the machine may have slept
+    # then.
+    unseen_ms: int = 0
+    # While a person needs the machine, this is when the task was suspended.
+    suspended_ms: int | None = None
     last_report_ms: int = 0
-    heard_ms: int = 0  # likewise, but a new manager does not reset it
+    # This is the time of the last real report; unlike `last_report_ms`, a new manager does not
+    # reset it.
+    heard_ms: int = 0
     last_progress_ms: int = 0
     steps_total: int = 0
     steps_done: int = 0
-    steps_ms: int = 0  # how long these took
-    is_interrupted_in_log: bool = False  # a second attempt has written last
+    steps_ms: int = 0  # The finished steps took this long in total.
+    # True if a second attempt has written the latest lines of the task's log.
+    is_interrupted_in_log: bool = False
     activity: str = ""
     frame: FrameProgress | None = None
-    frame_ms: int = 0  # when this node heard of that
+    frame_ms: int = 0  # This is when this node received the progress in `frame`.
 
     @property
     def blender(self) -> BlenderId:
@@ -111,46 +132,61 @@ class Claim(Struct, eq=False):
         return now_ms - self.started_ms - self.unseen_ms
 
     def awaited_tasks(self) -> dict[TaskKey, Candidate] | None:
-        """Return the batch for the stage `LOST`; None if there is no report to wait for."""
+        """Return the tasks that stay with the worker after it loses this claim, until it reports.
+
+        Returns None if there is no report to wait for.
+        """
         if not self.batch or self.chosen is None:
             return self.batch or None
-        return self.batch | {self.task: self.chosen}  # the first frame is probably finished
+        # The first task is included, as its frame is probably finished.
+        return self.batch | {self.task: self.chosen}
 
     def note_only_first_task(self) -> None:
         """Note that the worker gets an assignment without the batch."""
 
     def begin_again(self) -> None:
-        """Note that the worker gets the assignment again. The attempt keeps its saved frames."""
+        """Restart the claim's timers, as the worker gets the same assignment again.
+
+        The attempt keeps the frames that it has saved.
+        """
         self.note_only_first_task()
         self.last_report_ms = clock.now_ms()
         self.started_ms = self.last_report_ms - self.steps_ms
         self.frame, self.suspended_ms, self.unseen_ms = None, None, 0
 
     def note_report(self, update: TaskUpdate) -> None:
-        """Restart the timeouts. Workers also report while their programs do nothing."""
+        """Restart the timeouts after a worker's report.
+
+        Workers also report while their programs do nothing, so only new output counts as progress.
+        """
         self.last_report_ms = self.heard_ms = clock.now_ms()
         if update.log or update.frame or update.steps_completed not in (UNSET, self.steps_done):
             self.last_progress_ms = self.last_report_ms
 
 
 class Range(Claim, eq=False):
-    """Neighbouring slices of an image, which have one result; see `images`."""
+    """A claim on neighbouring slices of an image, which are rendered as one piece; see `images`."""
 
-    slices: int = 0  # 0: not timed
+    slices: int = 0  # 0 means that this range's time is not used to measure the machine's speed.
 
     def note_only_first_task(self) -> None:
-        self.slices = 0  # else its machine would seem many times as fast
+        # Timing one slice as a whole range would make the machine seem many times as fast.
+        self.slices = 0
 
     def awaited_tasks(self) -> dict[TaskKey, Candidate] | None:
-        return self.batch if self.stage is Stage.CONFIRMED else None  # never begun in advance
+        # A worker never begins a range before it is confirmed, so only then is a report awaited.
+        return self.batch if self.stage is Stage.CONFIRMED else None
 
 
 class Extra(Claim, eq=False):
-    """Work that only borrows a task's commands: it has no lease, and keeps the task from nobody."""
+    """A claim for extra work that only borrows a task's commands, such as a second attempt.
+
+    It is not stored in the farm's data, and does not keep other workers from the task.
+    """
 
 
 class Claims:
-    """All claims. Only this class changes their stages and batches."""
+    """The table of all work that workers have. Only this class changes a claim's stage or batch."""
 
     def __init__(self) -> None:
         self._by_worker: dict[WorkerId, list[Claim]] = {}
@@ -158,15 +194,18 @@ class Claims:
         self._in_batch: dict[TaskKey, Claim] = {}
         self.leases: dict[TaskKey, Claim] = {}
         self.extras: dict[WorkerId, Extra] = {}
-        self.unbatched: set[TaskKey] = set()  # left behind a long frame, so they may be long, too
-        self.put_back: Callable[[Candidate], None] = lambda _: None  # into the index
+        # These tasks get no batch: they were left over when a frame took long, and may be long,
+        # too.
+        self.unbatched: set[TaskKey] = set()
+        # This callback returns a task to the index of ready tasks.
+        self.put_back: Callable[[Candidate], None] = lambda _: None
         self.extra_changed: Callable[[WorkerId], None] = lambda _: None
 
     def __iter__(self) -> Iterator[Claim]:
         return iter([claim for claims in self._by_worker.values() for claim in claims])
 
     def at(self, task: TaskKey) -> Sequence[Claim]:
-        """Return the claims that begin with a task, the oldest first."""
+        """Return the claims whose first task is `task`, the oldest claim first."""
         return tuple(self._by_task.get(task, ()))
 
     def of(self, worker: WorkerId, stage: Stage | None = None) -> list[Claim]:
@@ -197,14 +236,17 @@ class Claims:
         return {lease.worker for lease in self.leases.values() if lease.task.job == job}
 
     def is_taken(self, task: TaskKey) -> bool:
-        """Return whether a task is claimed. An index that was read anew has such tasks, too."""
+        """Return whether some worker has a claim on a task.
+
+        The index of ready tasks may still list such a task after it was read anew.
+        """
         return task in self._in_batch or any(
             claim.stage is not Stage.LOST and not isinstance(claim, Extra)
             for claim in self.at(task)
         )
 
     def count_waiting(self, job: Job) -> int:
-        """Return how many of a job's ready tasks are in no batch."""
+        """Return how many of a job's ready tasks are not part of any worker's batch."""
         return job.tally.ready - sum(len(claim.batch) for claim in self if claim.task.job == job.id)
 
     # --- getting work
@@ -214,7 +256,7 @@ class Claims:
         self._by_task.setdefault(claim.task, []).append(claim)
 
     def add_extra(self, extra: Extra) -> None:
-        """Add and confirm extra work. A worker has at most one."""
+        """Add and confirm a worker's extra work, and end any extra work that it had before."""
         self.end(self.extras.get(extra.worker))
         self.add(extra)
         self._confirm(extra)
@@ -222,7 +264,7 @@ class Claims:
         self.extra_changed(extra.worker)
 
     def add_batch(self, claim: Claim, tasks: Iterable[Candidate]) -> None:
-        """Add tasks to a claim. They replace a lost batch that began with the same task."""
+        """Add further tasks to a claim, and release any earlier batch with the same first task."""
         for earlier in self.at(claim.task):
             self.release_batch(earlier)
         claim.batch = {one.task: one for one in tasks}
@@ -241,9 +283,10 @@ class Claims:
         return claim
 
     def begin_lease(self, worker: WorkerId, task: TaskKey, attempt: AttemptId) -> Claim:
-        """Confirm an attempt that the farm has assigned; another manager may have chosen it."""
+        """Confirm an attempt that the farm has assigned, even if another manager has chosen it."""
         claim = next((one for one in self.at(task) if one.attempt == attempt), None)
-        extra = claim if isinstance(claim, Extra) else None  # a second attempt that takes over
+        # A second attempt can take the task over from the first worker.
+        extra = claim if isinstance(claim, Extra) else None
         self.end(extra)
         if claim is None or extra:
             self.add(claim := Claim(worker, task, attempt))
@@ -263,7 +306,7 @@ class Claims:
     # --- losing work
 
     def withdraw(self, claim: Claim | None, *, put_back: bool = True) -> None:
-        """Take back a claim, unless it has been confirmed."""
+        """Take back a claim that is only chosen or reserved; a confirmed claim stays."""
         if claim is not None and claim.stage in (Stage.CHOSEN, Stage.RESERVED):
             self._lose(claim)
             if put_back and claim.chosen is not None:
@@ -287,12 +330,12 @@ class Claims:
             self.end(claim)
 
     def end_lost(self, worker: WorkerId) -> None:
-        """Stop waiting for a worker's reports."""
+        """Stop waiting for a worker to report the batches that it has lost."""
         for claim in self.of(worker, Stage.LOST):
             self.end(claim)
 
     def end(self, claim: Claim | None) -> None:
-        """Remove a claim that has no lease."""
+        """Remove a claim from the table. For a claim with a lease, use `end_lease` instead."""
         if claim is None or claim.stage is Stage.ENDED:
             return
         _set_stage(claim, Stage.ENDED)
@@ -324,7 +367,11 @@ class Claims:
             self.end(self.leases.popitem()[1])
 
     def on_event(self, event: TaskChanged | WorkerChanged | JobRemoved) -> None:
-        """Stop waiting for reports, but only after the other events of the same decision."""
+        """End the claims that an event makes obsolete, such as those on a completed task.
+
+        Claims end only after the other events of the same decision, which may complete their
+        batches.
+        """
         match event:
             case TaskChanged(key=key, status=TaskStatus.COMPLETED):
                 self._remove_from_batch(key)
@@ -341,7 +388,8 @@ class Claims:
                 pass
 
     def _after_completion(self, claim: Claim) -> None:
-        self._remove_from_batch(claim.task)  # the claim may have been lost meanwhile
+        # If the claim was lost meanwhile, its first task has been added to its batch.
+        self._remove_from_batch(claim.task)
         self.release_batch(claim)
         if claim.stage is Stage.LOST:
             self.end(claim)

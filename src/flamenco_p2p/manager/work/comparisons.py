@@ -35,19 +35,25 @@ log = logging.getLogger(__name__)
 
 _SAMPLES: Final = 2
 _MOST_SCENES: Final = 50
-_FIRST_TASKS: Final = [1, 2, 3, 4, 5]  # one of them has the first frame, also after test frames
+# One of these tasks has the job's first frame, even if test frames come before it.
+_FIRST_TASKS: Final = [1, 2, 3, 4, 5]
 _STOPPED: Final = (JobState.PAUSING, JobState.PAUSED, JobState.CANCELED, JobState.FAILED)
-_PATIENCE: Final = 5  # times the expected duration, and `_PATIENCE_S` more
+# A comparison may take this many times its expected duration, plus `_PATIENCE_S`.
+_PATIENCE: Final = 5
 _PATIENCE_S: Final = 300.0
 
 
 @dataclass
 class _Measured:
-    """A scene, a setting, and the latest `job`. `workers`: those that measured the phase.
+    """What is known about one faster setting in one scene, to decide whether to compare a frame.
 
-    `was_idle`: an idle machine has begun a comparison. If that has to give way, a busy one may
-    still compare. `settled`: the places in the job that nobody compares any more. `is_automatic`:
-    the farm uses the setting by itself, so it is not offered.
+    `job` is the scene's latest job. `workers` have measured the phase of rendering that the setting
+    shortens. `settled` are the places in the job, as fractions of its length, that need no further
+    comparison.
+
+    `was_idle` says that an idle machine has begun a comparison; if that must give way to work, a
+    busy machine may still compare. `is_automatic` says that the farm uses the setting by itself, so
+    it is not offered.
     """
 
     job: Job
@@ -81,10 +87,10 @@ class Comparison(Extra, eq=False, kw_only=True):
 @dataclass(eq=False)
 class Comparisons(ManagerPart):
     _workers: CapableWorkers
-    _measured: dict[str, _Measured] = field(default_factory=dict)  # by `scene_key`
+    _measured: dict[str, _Measured] = field(default_factory=dict)  # The keys come from `scene_key`.
 
     def is_due(self, worker: Worker) -> bool:
-        """Return whether a worker should compare before its next frames."""
+        """Return whether a worker should test a faster setting before its next frames."""
         return self._find(worker, is_idle=False) is not None
 
     def _find(self, worker: Worker, *, is_idle: bool) -> tuple[str, float] | None:
@@ -92,7 +98,9 @@ class Comparisons(ManagerPart):
             if (
                 worker.id in one.workers
                 and (place := one.due_place(self._live_state.gains.get(scene), is_idle=is_idle))
-                and not one.job.conditions.is_limited  # a comparison has no seat
+                # A comparison does not count towards a job's limits of machines, so it could exceed
+                # them.
+                and not one.job.conditions.is_limited
                 and can_render(one.job, worker)
                 and self._live_state.renders(worker.id, one.job)
                 and (is_idle or not self._has_jobs_ahead(one.job))
@@ -120,7 +128,8 @@ class Comparisons(ManagerPart):
         compared = max(parse_frames(cells[-1].frames))
         if compared == first:
             return None
-        if is_idle:  # it may have to give way
+        # An idle machine's comparison may have to give way to work, so its place stays open.
+        if is_idle:
             measured.settled.remove(place)
             measured.was_idle = True
         task, job, _ = details
@@ -150,7 +159,8 @@ class Comparisons(ManagerPart):
         if measured := self._measured.get(comparison.scene):
             measured.settled.add(comparison.place)
             measured.was_idle = False
-        # A further frame can only refute the gain that people were shown.
+        # A later comparison may refute the gain that people were shown, but does not otherwise
+        # change it.
         is_news = update.gain == 0 or comparison.scene not in self._live_state.gains
         if update.gain is not UNSET and is_news:
             self._bus.publish(self._live_state.add_gains({comparison.scene: update.gain}))
@@ -189,7 +199,8 @@ class Comparisons(ManagerPart):
         match event:
             case JobChanged(job=job) if self._measured:
                 if _has_work(job):
-                    self._end_where(lambda one: one.is_idle)  # they give way to work
+                    # Comparisons on idle machines give way to real work.
+                    self._end_where(lambda one: one.is_idle)
                 self._update(job)
             case JobRemoved(job=job_id):
                 self._forget(job_id)

@@ -1,4 +1,4 @@
-"""Answers the requests of workers about tasks: for work, with reports, and whether to go on."""
+"""Answers workers that ask for a task, report on a task, or ask whether to go on with it."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ _NOT_CLAIMED = MayKeepRunning(
 
 
 class _WorkerRefused(Exception):
-    """The farm assigns this worker nothing now: it is busy, or asked to sleep."""
+    """The farm assigns this worker nothing now, because it is busy or was asked to sleep."""
 
 
 @dataclass(eq=False)
@@ -71,13 +71,17 @@ class Dispatch(ManagerPart):
     _frame_plans: FramePlans
     _lost: LostAttempts
     _choosing: asyncio.Lock
-    # The batch sizes that workers have asked for tell how quick each one is.
+    # This holds the job and the batch size that each worker last asked for. Quicker workers ask for
+    # more.
     _wishes: dict[WorkerId, tuple[JobId, int]] = field(default_factory=dict)
 
     async def next_task(
         self, worker: Worker, running: Collection[TaskKey]
     ) -> Assignment | StatusRequest | None:
-        """Give a worker the first of these that applies now. Raises `_WorkerRefused`."""
+        """Return what a worker should do next, trying the sources of work by their priority.
+
+        `running` are the tasks that the worker says it runs. Raises `_WorkerRefused`.
+        """
         leases = self._claims.leases_of(worker.id)
         if worker.requested is not None:
             self._claims.withdraw_reserved(worker.id)
@@ -89,13 +93,18 @@ class Dispatch(ManagerPart):
             return None
         if reserved := await self._assign_reserved(worker):
             return reserved
-        if leases:  # a comparison waits for their end, as they would distort its times
+        # A comparison waits for the worker's tasks to end, as they would distort its times.
+        if leases:
             return None if self._comparisons.is_due(worker) else await self._assign_ready(worker)
         return (
-            await self._comparisons.begin(worker, is_idle=False)  # one that is worth a delay
-            or await self._second_attempts.begin(worker, is_idle=False)  # a doubtful frame
-            or await self._assign_ready(worker)  # the usual case; without it, the worker is idle
-            or await self._second_attempts.begin(worker, is_idle=True)  # also a slow frame
+            # First comes a comparison that is worth delaying the job.
+            await self._comparisons.begin(worker, is_idle=False)
+            # A doubtful frame is rendered again before new frames.
+            or await self._second_attempts.begin(worker, is_idle=False)
+            # This is the usual case. If no task is ready, the worker is idle.
+            or await self._assign_ready(worker)
+            # An idle worker also repeats frames that are slow elsewhere.
+            or await self._second_attempts.begin(worker, is_idle=True)
             or await self._comparisons.begin(worker, is_idle=True)
         )
 
@@ -106,17 +115,20 @@ class Dispatch(ManagerPart):
         is_connected: Callable[[], bool] = lambda: True,
         running: Collection[TaskKey] = (),
     ) -> Assignment | StatusRequest | None:
-        """Answer a request for work: try `next_task` after each change, for up to `wait_s`.
+        """Answer a request for work: try `next_task` after each change, for up to `wait_s` seconds.
 
-        `running`: tasks that the worker runs already, and beside which it wants another one.
-        A worker that has disconnected gets nothing: its task would wait for a timeout.
-        Raises `Conflict` if the worker is not awake.
+        `running` are the tasks that the worker already runs, and beside which it wants another
+        task. A worker that has disconnected gets nothing, because its task would be stuck until a
+        timeout. Raises `Conflict` if the worker is not awake.
         """
         claims, deadline = self._claims, clock.steady_s() + wait_s
         self._live_state.mark_seen(worker_id, clock.now_ms())
-        claims.end(claims.extras.get(worker_id))  # the worker has forgotten it
+        # A worker that asks for work is no longer at its second attempt or comparison.
+        claims.end(claims.extras.get(worker_id))
         if not running:
-            claims.end_lost(worker_id)  # it reports before it asks
+            # A worker reports its finished frames before it asks for work, so no report is
+            # outstanding.
+            claims.end_lost(worker_id)
         with self._wake_ups.subscribe((WORK_AVAILABLE, worker_id)) as waiter:
             while is_connected():
                 worker = await self._require_awake(worker_id)
@@ -125,7 +137,9 @@ class Dispatch(ManagerPart):
                     if (work := await self.next_task(worker, running)) is not None:
                         return work
                 if reserved is not None and claims.reserved_for(worker_id) is None:
-                    break  # the worker must end that task now
+                    # The reservation was withdrawn, and the worker must learn that at once to stop
+                    # the task.
+                    break
                 if not await waiter.wait_until(deadline):
                     break
                 if worker_id not in self._live_state.absent:
@@ -135,13 +149,13 @@ class Dispatch(ManagerPart):
     async def task_beside(
         self, worker_id: WorkerId, present: TaskKey, batch: int = 1
     ) -> Assignment | None:
-        """Assign another task of the same job, which the worker runs at the same time.
+        """Assign another task of the same job, for the worker to run beside its `present` task.
 
-        Returns None if there is none, or if the worker would get a task of another job next.
-        `batch`: how many frames it wants to render in one go.
+        Returns None if there is no such task, or if the worker would get a task of another job
+        next. `batch` is the number of frames that the worker wants to render in one go.
         """
         worker, assignment = self._live_state.worker(worker_id), None
-        # Older members allow only one task.
+        # Older members allow only one task for each worker.
         if self._may_have_more(worker, present) and await self._reads.level() >= SEVERAL_TASKS:
             with suppress(_WorkerRefused):
                 assignment = await self._assign_ready(worker, present.job)
@@ -154,15 +168,17 @@ class Dispatch(ManagerPart):
     async def reserve_next(
         self, worker_id: WorkerId, present: TaskKey, batch: int = 1, *, is_early: bool = False
     ) -> Assignment | None:
-        """Return the task that a worker will get after its present one; None if that is unknown.
+        """Reserve and return the task that follows a worker's `present` task, if possible.
 
-        The worker may begin it, but the task is its own only once `next_task` has returned the
-        same assignment. `batch`: as in `task_beside`. `is_early`: it still renders the present one.
+        The worker may begin the task, but owns it only once `next_task` has returned the same
+        assignment. `batch` is the number of frames that it wants to render in one go. `is_early`
+        says that it still renders the present task.
         """
         worker = self._live_state.worker(worker_id)
         async with self._choosing:
             claim = self._claims.reserved_for(worker_id)
-            if claim is None or claim.after != present:  # else it is renewed
+            # An existing reservation for the same predecessor is only renewed.
+            if claim is None or claim.after != present:
                 self._claims.withdraw(claim)
                 if not await self._may_reserve(worker, present, is_early=is_early):
                     return None
@@ -184,7 +200,9 @@ class Dispatch(ManagerPart):
         if update.preparation is not UNSET:
             self._comparisons.add_sample(worker, task.job, update.preparation, update.times or None)
         find = partial(self._claims.find, worker, task, update.attempt_id)
-        while isinstance(claim := find(), SecondAttempt):  # it may become a lease meanwhile
+        # A second attempt may take over the task while its report waits, so the claim is looked up
+        # again.
+        while isinstance(claim := find(), SecondAttempt):
             if await self._second_attempts.report(claim, update):
                 return
         if claim is None and update.task_status in (UNSET, TaskStatus.ACTIVE):
@@ -196,7 +214,8 @@ class Dispatch(ManagerPart):
                 has_left_frames = self._frame_plans.report(lease, update)
                 await self._held_frames.report(lease, update)
                 await self._updates.report(lease, update, request)
-                if has_left_frames and not lease.is_beside:  # they come before the next batch
+                # Frames that the batch has left unrendered come before the batch that was reserved.
+                if has_left_frames and not lease.is_beside:
                     self._claims.withdraw_reserved(worker)
             case None:
                 await self._updates.report_without_lease(worker, task, update, request)
@@ -204,11 +223,13 @@ class Dispatch(ManagerPart):
     async def renew(
         self, worker: WorkerId, task: TaskKey, wait_s: float = 0, *, since_ms: int | None = None
     ) -> MayKeepRunning:
-        """Renew or regain a worker's claim. Answers "no" at once, "yes" within `wait_s`.
+        """Tell a worker whether it may go on with a task, and renew or regain its claim.
 
-        `since_ms`: since when it has been at the task without a break, if it has.
+        "No" is answered at once, and "yes" after at most `wait_s` seconds. `since_ms` is when the
+        worker began the task, or None unless it has been at it without a break.
         """
-        # Only now: a request stays open when its machine has gone.
+        # The worker counts as seen only when its request arrives, since a request stays open after
+        # its machine has gone.
         self._live_state.mark_seen(worker, clock.now_ms())
         deadline = clock.steady_s() + wait_s
         with self._wake_ups.subscribe((worker,)) as waiter:
@@ -230,7 +251,7 @@ class Dispatch(ManagerPart):
                     since_ms = None
 
     async def commands_of(self, assignment: Assignment, worker: WorkerId) -> bytes:
-        """Return a task's commands for a worker; for a video, with the frames that it shows."""
+        """Return a task's commands as a worker must run them; a video's commands get its frames."""
         commands, platform = assignment.commands, self._live_state.worker(worker).platform
         if makes_video(commands) and (job := await self._reads.job(assignment.task.job)):
             settings = job.spec.settings
@@ -242,9 +263,11 @@ class Dispatch(ManagerPart):
         return commands_for_worker(commands, assignment.overrides, variables, platform, name)
 
     def _is_absent(self, worker: Worker) -> bool:
-        """A request stays open when its machine's cable is pulled, or when it turns off.
+        """Return whether a worker's machine is gone, although its request is still open.
 
-        For its first second, a manager has `absent` from the one before, which may be that machine.
+        A request stays open when the machine's cable is pulled, or when the machine turns off.
+        `turned_off` is checked, too: for its first second a manager has `absent` from the former
+        manager, which may be that very machine.
         """
         state, node = self._live_state, worker.node
         return node is not None and (worker.id in state.absent or node in state.turned_off)
@@ -264,7 +287,10 @@ class Dispatch(ManagerPart):
     # --- assigning
 
     async def _assign_missed(self, leases: list[Claim]) -> Assignment | None:
-        """Return the oldest of the leases that a worker does not run, unless it begins anew."""
+        """Repair the leases that a worker has but does not run.
+
+        Returns the assignment that the worker gets again, or None if all were handed back.
+        """
         for lease in reversed(leases):
             is_next, steps = lease is leases[0], (lease.steps_done, lease.steps_total)
             sign = Missed(lease.has_seen_sign_on, is_next, *steps, lease.heard_ms)
@@ -278,19 +304,24 @@ class Dispatch(ManagerPart):
     async def _assign_reserved(self, worker: Worker) -> Assignment | None:
         if self._claims.reserved_for(worker.id) is None:
             return None
-        async with self._choosing:  # a renewal may be waiting
+        # A renewal of the reservation may be waiting for this lock, and must go first.
+        async with self._choosing:
             claim = self._claims.take_reserved(worker.id)
         return None if claim is None else await self._assign_chosen(worker, claim)
 
     async def _assign_ready(self, worker: Worker, job: JobId | None = None) -> Assignment | None:
-        """Assign the next task of the queue. `job`: only if it is of this job."""
+        """Assign the next task of the queue.
+
+        With `job`, assign it only if it belongs to that job.
+        """
         while (claim := await self._choose(worker, job)) is not None:
             if assignment := await self._assign_chosen(worker, claim):
                 return assignment
         return None
 
     async def _choose(self, worker: Worker, job: JobId | None) -> Claim | None:
-        async with self._choosing:  # also for the slices of a range, which must be neighbours
+        # The lock also covers extending a range of an image, whose slices must be neighbours.
+        async with self._choosing:
             claim = await self._ready_tasks.take(worker, job)
             try:
                 if isinstance(claim, Range) and (offer := await self._offer(worker, claim)):
@@ -303,7 +334,10 @@ class Dispatch(ManagerPart):
         return claim
 
     async def _assign_chosen(self, worker: Worker, claim: Claim) -> Assignment | None:
-        """Withdraws the claim if it cannot be assigned. Raises `_WorkerRefused`."""
+        """Propose a chosen task's assignment; withdraw the claim if the task cannot be assigned.
+
+        Raises `_WorkerRefused`.
+        """
         chosen, offer = claim.chosen, claim.offer
         assert chosen is not None  # noqa: S101 -- it is from the index
         try:
@@ -313,7 +347,8 @@ class Dispatch(ManagerPart):
                 return None
             job = self._live_state.jobs.get(chosen.job)
             if offer and not (job and scheduling.is_outdated(offer, worker.id, job)):
-                claim.attempt = offer.attempt  # with another id, the worker discards its frames
+                # With another attempt id, the worker would discard the frames that it has begun.
+                claim.attempt = offer.attempt
             decision = AssignTask(
                 job=claim.task.job, task=claim.task.no, worker=worker.id, attempt=claim.attempt,
                 at_once=len(self._claims.leases_of(worker.id)) + 1, again=chosen.again,
@@ -325,13 +360,16 @@ class Dispatch(ManagerPart):
                 raise _WorkerRefused from None
             return None
         finally:
-            self._claims.withdraw(claim)  # unless the decision's event has confirmed it
+            # This does nothing if the decision's event has confirmed the claim.
+            self._claims.withdraw(claim)
         assert assignment is not None  # noqa: S101 -- an applied decision has one
         claim.last_report_ms = clock.now_ms()
         if offer is None or offer.attempt != claim.attempt:
             self._claims.release_batch(claim)
             claim.note_only_first_task()
-        elif isinstance(claim, Range):  # the worker knows a reserved batch already
+        # Only a range needs its batch here, since the worker already knows a reserved batch of
+        # frames.
+        elif isinstance(claim, Range):
             return structs.replace(assignment, batch=offer.batch)
         return assignment
 
@@ -346,7 +384,7 @@ class Dispatch(ManagerPart):
         )
 
     async def _may_reserve(self, worker: Worker, present: TaskKey, *, is_early: bool) -> bool:
-        """Return whether a task of the queue will be a worker's first priority."""
+        """Return whether a worker's next task can be reserved, as nothing more urgent awaits it."""
         return self._may_have_more(worker, present) and not (
             (is_early and self._is_near_end(present.job, worker.id))
             or await self._second_attempts.find(worker, is_idle=False) is not None
@@ -367,31 +405,34 @@ class Dispatch(ManagerPart):
             return None
         try:
             is_same_job = claim.task.job == present.job
-            # Others may be ready for an image sooner. And the present task may be all that its
-            # job's video waits for.
+            # Images are not reserved, as other workers may be free for them sooner. Nor is a task
+            # of another job, if the present task may be all that its own job's video waits for.
             if isinstance(claim, Range) or (not is_same_job and self._is_blocked(present.job)):
                 return None
             offer = await self._offer(worker, claim)
             if offer is not None and is_same_job:
                 offer = await self._add_frames(claim, offer, batch)
-            if self._claims.lease_of(worker.id, present) is not None:  # it may have ended meanwhile
+            # The worker's present task may have ended meanwhile.
+            if self._claims.lease_of(worker.id, present) is not None:
                 claim.offer = offer
             return None if claim.offer is None else claim
         finally:
             if claim.offer is None:
-                self._claims.release_batch(claim)  # the worker has never heard of it
+                # The worker never heard of this batch, so no report is awaited.
+                self._claims.release_batch(claim)
                 self._claims.withdraw(claim)
 
     def _is_blocked(self, job_id: JobId) -> bool:
-        """Return whether a job has no ready tasks, but some that wait for the running ones."""
+        """Return whether a job has no ready tasks, but has tasks that wait for running ones."""
         tally = job.tally if (job := self._live_state.jobs.get(job_id)) else Tally()
         ended = tally.done + tally.failed + tally.canceled
         return not tally.ready and tally.total > ended + tally.active
 
     async def _offer(self, worker: Worker, claim: Claim) -> Assignment | None:
-        """Return the assignment that the decision will make.
+        """Prepare a chosen task's assignment before the decision that confirms it.
 
-        Only for frames of jobs with copied files, which change nothing outside their own folders.
+        Returns None unless the task renders frames of a job with copied files. Only such tasks
+        change nothing outside their own folders.
         """
         is_frame = claim.chosen is not None and claim.chosen.type == scheduling.BLENDER_TASK_TYPE
         found = await self._reads.task(claim.task) if is_frame else None
@@ -408,12 +449,14 @@ class Dispatch(ManagerPart):
     # --- batches; see `rules/frames/batches`
 
     async def _add_frames(self, claim: Claim, first: Assignment, wanted: int) -> Assignment:
-        """Return an assignment with the frames that follow it, `wanted` at most with its own."""
+        """Extend an assignment to a batch of at most `wanted` frames, including its own frame."""
         job, wanted = self._live_state.jobs.get(claim.task.job), min(wanted, MOST_FRAMES)
         if wanted < 2 or job is None or claim.batch or claim.task in self._claims.unbatched:
             return first
         if any(one.by_frame for one in job.conditions.after):
-            return first  # each task has other files
+            # Tasks that follow another job frame by frame each need different files, so they cannot
+            # share a batch.
+            return first
         awake = self._live_state.awake_workers()
         self._wishes = {one: wish for one, wish in self._wishes.items() if one in awake}
         self._wishes[claim.worker] = job.id, wanted
@@ -429,7 +472,11 @@ class Dispatch(ManagerPart):
         size: int,
         following: Callable[[bytes, Iterable[bytes]], list[int]],
     ) -> Assignment:
-        """Add those of the next tasks to a claim and its assignment that `following` accepts."""
+        """Extend a claim and its assignment by the next tasks, up to `size` tasks in all.
+
+        `following` gets the commands of the first task and of the candidates, and returns the
+        frames of those that can join.
+        """
         if size < 2 or first.checkout is None or await self._reads.level() < BATCHES:
             return first
         if (queue := self._ready_tasks.queue_of(claim.task.job)) is None:

@@ -1,4 +1,4 @@
-"""Which workers cannot have which tasks of one job, as the farm has refused them before."""
+"""Remembers which workers cannot have which tasks of a job, so that no refused choice recurs."""
 
 from __future__ import annotations
 
@@ -10,11 +10,14 @@ from flamenco_p2p.manager.work.claims import Candidate
 from flamenco_p2p.store.reads.farm import RejectionReason
 
 MOST_REPEATED = 10
-"""How many of the tasks that a worker has failed are considered for a retry."""
+"""At most this many of the tasks that a worker has failed are considered for a retry."""
 
 
 class Exclusions:
-    """`fitting_types`: the task types and systems for which the variables have values."""
+    """The tasks and task types of one job that each worker must not get.
+
+    `fitting_types` holds pairs of a task type and a platform on which its variables have values.
+    """
 
     def __init__(self) -> None:
         self._failed: dict[WorkerId, dict[int, Candidate]] = {}
@@ -24,14 +27,14 @@ class Exclusions:
         self.fitting_types: set[tuple[str, str]] = set()
 
     def exclude(self, task: Candidate, worker: WorkerId, why: RejectionReason) -> None:
-        """Note that a worker cannot have a task, or any task of its type."""
+        """Note that the farm has refused a worker a task, or all tasks of that type."""
         if why is RejectionReason.FAILED:
             self._failed.setdefault(worker, {})[task.position[1]] = task
         elif why is RejectionReason.BLOCKED:
             self._blocked.add((task.type, worker))
 
     def pass_over(self, task: Candidate, worker: WorkerId, *, whole_type: bool) -> None:
-        """Note that a worker cannot run a task, or any ready one of its type."""
+        """Note that a worker cannot run a task or, with `whole_type`, any task of its type."""
         if whole_type:
             self._unfit_types.add((task.type, worker))
         else:

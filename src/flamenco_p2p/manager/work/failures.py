@@ -50,9 +50,10 @@ class Failures(ManagerPart):
         needs: DeviceNeed | None = None,
         request: RequestId | None = None,
     ) -> None:
-        """Judge a failure, and carry out the verdict. Raises `Conflict`, `Unknown`.
+        """Judge a failed attempt, and carry out the verdict for its task, worker and job.
 
-        `activity`: its message. `needs`: the devices that the worker lacks, as it says.
+        `activity` is the failure's message. `needs` are the devices that the worker says it lacks.
+        Raises `Conflict` and `Unknown`.
         """
         async with self._judging:
             task, job, failed_by = await find_task(self._reads, key)
@@ -87,13 +88,15 @@ class Failures(ManagerPart):
             )  # fmt: skip
         await self._workers.probation.record_failure(worker)
         stamp = clock.local_now().isoformat(timespec="seconds")
-        reason = f"{stamp} {activity}\n" if timed_out else ""  # else its worker has logged it
+        # A worker logs its own failures, so only a timeout is added to the log.
+        reason = f"{stamp} {activity}\n" if timed_out else ""
         await self._logs.append(key, reason + _verdict_note(verdict, why, task, stamp))
 
     async def _done_by_others(self, worker: WorkerId, task: Task) -> int:
-        """Return how many such tasks others have completed that a worker had failed.
+        """Count the tasks of this job and type that a worker has failed and others have completed.
 
-        0 if it fails everything, so that it does not matter which job these tasks are of.
+        Returns 0 if all of them belong to the worker's present run of failures. The worker is then
+        at fault, whichever job the tasks are of.
         """
         count = await self._failure_reads.done_by_others(task.key.job, worker, task.type)
         await self._workers.probation.update(worker)
@@ -102,7 +105,10 @@ class Failures(ManagerPart):
     async def _fault_of_scene(
         self, job: Job, task: Task, now: policy.FailedTry, facts: policy.FailureFacts
     ) -> str | None:
-        """Return the names of the workers that have shown that the whole job fails, if it does."""
+        """Decide whether a job's scene is broken, so that all its tasks would fail.
+
+        If so, return the names of the workers whose failures show it; otherwise None.
+        """
         earlier = await self._failure_reads.tries_if_none_succeeded(job, task.type)
         if earlier is None or now.worker in facts.doubtful:
             return None
@@ -120,7 +126,7 @@ class Failures(ManagerPart):
     async def _to_retry(
         self, worker: WorkerId, task: Task, verdict: policy.FailureVerdict
     ) -> tuple[int, ...]:
-        """Return the tasks that a blocked worker had made fail for good: others try them now."""
+        """Return the tasks that a newly blocked worker has failed for good, for others to try."""
         if not verdict.block:
             return ()
         failed_here = await self._reads.failed_tasks(task.key.job, worker, task.type)
@@ -129,7 +135,10 @@ class Failures(ManagerPart):
     def _doubtful(
         self, tries: tuple[policy.FailedTry, ...], others: set[WorkerId], job: Job, task_type: str
     ) -> frozenset[WorkerId]:
-        """Return the workers that fail everything, if another one does better or may do so."""
+        """Return the workers whose failures prove nothing, because they fail every task.
+
+        If all workers fail every task, only those that are shown to be at fault are returned.
+        """
         workers = {*others, *(one.worker for one in tries)}
         bad = {one for one in workers if self._workers.probation.streak_of(one).is_long}
         if bad != workers:
@@ -148,9 +157,9 @@ class Failures(ManagerPart):
     ) -> bool:
         """Requeue a task for workers with the devices that its scene needs.
 
-        This counts as a failure neither of the task nor of its worker. What one worker says keeps
-        only itself away; the job's needs change when a second one confirms it. Returns False if
-        the worker would get the task again.
+        This counts as a failure neither of the task nor of its worker. One worker's report keeps
+        only that worker away; the job's needs change when a second worker confirms it. Returns
+        False, and requeues nothing, if the same worker would get the task again.
         """
         worker = self._live_state.workers.get(worker_id)
         if worker is None or not can_store(needs, await self._reads.level()):
@@ -168,7 +177,8 @@ class Failures(ManagerPart):
                 if not self._is_met_somewhere(job, confirmed):
                     return False
                 await self._proposer.propose(AddDeviceNeed(job=job.id, device=confirmed))
-            elif others or needs.unfit:  # others may confirm it, or be able to render it
+            # Other workers may confirm the need, or be able to render the task.
+            elif others or needs.unfit:
                 self._workers.files.record_decline(job, worker_id, str(error))
             else:
                 return False
@@ -181,7 +191,7 @@ class Failures(ManagerPart):
     def _is_met_somewhere(self, job: Job, need: DeviceNeed) -> bool:
         """Return whether the farm has a machine with more memory, or another Blender, if needed."""
         changed = job.with_device(join_device_needs(job.spec.device, need))
-        if need.unfit:  # the farm may choose another one
+        if need.unfit:  # If the job's Blender is unfit, the farm may choose another Blender.
             changed = changed.with_choice(None)
         return not (need.memory_over_mib or need.unfit) or any(
             can_render(changed, worker) for worker in self._live_state.workers.values()
@@ -190,10 +200,10 @@ class Failures(ManagerPart):
     def _is_unfit(
         self, worker: WorkerId, job: Job, need: DeviceNeed, others: set[WorkerId]
     ) -> bool:
-        """Return whether no other machine may have a better build of the job's Blender.
+        """Return whether to give up a job's Blender, as no machine may have a better build.
 
-        Once there are frames, a machine that is away counts, too: with another Blender, all of them
-        must be rendered again.
+        Once the job has frames, machines that are away count, too: with another Blender, all those
+        frames would have to be rendered again.
         """
         reported = self._reported_needs.get(job.id, {})
         device = join_device_needs(job.spec.device, structs.replace(need, unfit=()))
@@ -209,9 +219,10 @@ class Failures(ManagerPart):
     def _confirmed_need(
         self, worker: WorkerId, job: Job, needs: DeviceNeed, others: set[WorkerId]
     ) -> DeviceNeed:
-        """Return what two workers say that a job needs.
+        """Record a worker's report of the devices that a job needs, and return the confirmed needs.
 
-        One that is alone must say twice that the scene needs a graphics card, unless that is known.
+        A need is confirmed when two workers report it. A worker that is alone is believed at once,
+        except that it must say twice that the scene needs a graphics card.
         """
         if not others and (job.spec.device.gpu or not needs.gpu):
             return needs
@@ -231,7 +242,8 @@ class Failures(ManagerPart):
     async def move_to_other_worker(self, key: TaskKey, request: RequestId) -> None:
         """Take a running task from its worker, and do not give it back if others can run it.
 
-        Its try counts, but nothing else follows from it. Raises `Unknown`, `Conflict`.
+        The attempt counts as a try, but neither fails the task nor blocks the worker. Raises
+        `Unknown` and `Conflict`.
         """
         async with self._judging:
             task, job, failed_by = await find_task(self._reads, key)
@@ -253,7 +265,10 @@ class Failures(ManagerPart):
 
 
 def can_store(need: DeviceNeed, level: int) -> bool:
-    """Return whether the farm's tables can hold what a task needs; else its failure counts."""
+    """Return whether the farm's tables, at the version `level`, can store a need for devices.
+
+    If they cannot, the task that lacked the devices counts as an ordinary failure.
+    """
     return level >= (FAIR_FAILURES if need.features or need.unfit else DEVICE_NEEDS)
 
 

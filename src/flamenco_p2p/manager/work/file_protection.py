@@ -1,6 +1,6 @@
 """Protects people's files in a shared folder from workers that overwrite them in place.
 
-These are Flamenco's workers and older nodes. Other workers cost nothing here.
+These are Flamenco's workers and older nodes. Tasks of other workers skip this protection.
 """
 
 from __future__ import annotations
@@ -42,7 +42,8 @@ from flamenco_p2p.wire.tasks import TaskUpdate
 
 _SEEN_EVERY_S: Final = 5.0
 _TASKS_AHEAD: Final = 4
-_CLAIM_WITHIN_S: Final = 3.0  # the worker waits for the answer to its report
+# The limit is short, as the worker waits for the answer to its report meanwhile.
+_CLAIM_WITHIN_S: Final = 3.0
 
 
 class _Protector(ManagerPart):
@@ -53,12 +54,13 @@ class _Protector(ManagerPart):
         return job.spec.checkout is None and not is_careful_worker(worker.software)
 
     async def _overwritten(self, key: TaskKey) -> Overwritten:
-        """Return a task's files, with the paths of this machine."""
+        """Return the files that a task would overwrite, with the paths of this machine."""
         if (found := await self._reads.task(key)) is None:
             return Overwritten()
         task, spec = found[0], found[1].spec
         commands, variables = task.commands, self._settings.variables
-        if makes_video(commands):  # added frames change its name
+        # The name of a video depends on its frames, which may include added ones.
+        if makes_video(commands):
             add_frames = partial(add_rendered_frames, task.role, commands, settings=spec.settings)
             commands = await self._reads.from_dependency_commands(key, add_frames)
         settings = variables.expand_parameters(
@@ -70,12 +72,13 @@ class _Protector(ManagerPart):
 
 @dataclass(eq=False)
 class FileProtection(_Protector):
-    """The manager's part: a worker gets its task only when the files are protected."""
+    """Makes the manager back up people's files before a worker gets a task that overwrites them."""
 
     _updates: TaskUpdates
-    _protected: dict[TaskKey, States] = field(default_factory=dict)  # for the present leases
+    # This holds the states of each running task's files, as they were after the backup.
+    _protected: dict[TaskKey, States] = field(default_factory=dict)
     _saved_last: set[TaskKey] = field(default_factory=set)
-    # A worker may give up waiting for a long copy, and ask again.
+    # Each worker has a lock, as it may give up waiting for a long backup and ask again.
     _turns: defaultdict[WorkerId, asyncio.Lock] = field(
         default_factory=lambda: defaultdict(asyncio.Lock)
     )
@@ -86,9 +89,10 @@ class FileProtection(_Protector):
             self._saved_last.discard(event.task)
 
     async def prepare(self, worker: WorkerId, assignment: Assignment) -> bool:
-        """Return whether a worker may be told of its task; if not, the task is taken back.
+        """Back up the files that a task would overwrite; return whether the worker may start.
 
-        Only leases write into shared folders, so other claims need nothing.
+        If the backup fails, the task is taken back. Second attempts and comparisons need no backup,
+        as they never write into shared folders.
         """
         lease = self._claims.lease_of(worker, assignment.task)
         if lease is None or not self._is_at_risk(worker, lease.task.job):
@@ -104,12 +108,14 @@ class FileProtection(_Protector):
         return self._is_held(lease)
 
     async def claim_results(self, worker: WorkerId, task: TaskKey) -> None:
-        """Record the files of a completed task as the farm's, so that they need no copies later.
+        """Record the files of a completed task as the farm's, so that they need no backup later.
 
-        The first frames of a longer task are left out, as people may have retouched them already.
+        Tasks that save files long before their end are left out, as people may have retouched those
+        files already.
         """
         if task in self._saved_last and self._claims.lease_of(worker, task) is not None:
-            with suppress(OSError, NotAnswering, TimeoutError):  # they count as people's then
+            # After an error the files count as people's, which only costs a backup.
+            with suppress(OSError, NotAnswering, TimeoutError):
                 async with asyncio.timeout(_CLAIM_WITHIN_S):
                     await claim_changed(self._protected[task])
 
@@ -118,7 +124,8 @@ class FileProtection(_Protector):
         if self._protected.get(lease.task) == await states_of(files.paths):
             return
         is_node = self._live_state.worker(lease.worker).node is not None
-        renamed = assignment.outputs_stale if is_node else ()  # a node sets these aside by itself
+        # A node's worker sets outdated results aside by itself.
+        renamed = assignment.outputs_stale if is_node else ()
         for backup in await protect([path for path in files.paths if path not in renamed]):
             kept = Notice(remarks.SET_ASIDE, {"path": str(backup)})
             self._logs.append_buffered(lease.task, log_note(str(kept)))
@@ -129,7 +136,7 @@ class FileProtection(_Protector):
                 self._saved_last.add(lease.task)
 
     async def _keep_alive(self, lease: Claim) -> None:
-        """A worker is silent while it waits, but must not lose its task for that."""
+        """Keep a task from timing out while its worker waits silently for the backup."""
         while True:
             await asyncio.sleep(_SEEN_EVERY_S)
             lease.last_report_ms = clock.now_ms()
@@ -139,7 +146,7 @@ class FileProtection(_Protector):
         return self._claims.lease_of(lease.worker, lease.task) is lease
 
     async def _take_back(self, lease: Claim, why: str) -> None:
-        """Return the task as its worker would: others may take it, and it tries again soon."""
+        """Hand a task back in its worker's name; others may take it, or the worker retries."""
         activity = f"The manager cannot protect people's files from this worker. {why}"
         update = TaskUpdate(
             task_status=TaskStatus.QUEUED, activity=activity, cause=ReturnCause.NOT_SHARED,
@@ -150,9 +157,10 @@ class FileProtection(_Protector):
 
 @dataclass(eq=False)
 class ProtectionStandIn(_Protector):
-    """Protects files while the manager is too old for that. `_node`: this one.
+    """Makes a member back up people's files while the manager's version is too old to do so.
 
-    It learns of a task no sooner than the worker, so it also looks at the tasks that come next.
+    A member learns of a task no sooner than the worker, so it also protects the files of the tasks
+    that come next. `_node` is this node.
     """
 
     _node: NodeId | None
@@ -182,7 +190,7 @@ class ProtectionStandIn(_Protector):
         return self._node is not None and stand_in(self._nodes()) == self._node
 
     def _risky_types(self, job_id: JobId) -> set[str]:
-        """Return the types of a job's tasks that a worker may get now, and overwrite files for."""
+        """Return the task types of a job that an awake worker could get that overwrites files."""
         if (job := self._live_state.jobs.get(job_id)) is None or not is_schedulable(job):
             return set()
         state = self._live_state

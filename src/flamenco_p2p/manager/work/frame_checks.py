@@ -1,7 +1,7 @@
 """Keeps the `SuspiciousFrames` of jobs up to date; `second_attempts` renders them again.
 
-They follow from stored thumbnails and verdicts, so a new manager knows the same. Below the level
-`VERDICTS`, verdicts end with the manager.
+They follow from stored thumbnails and verdicts, so a new manager finds the same frames. Until the
+farm reaches the level `VERDICTS`, verdicts are not stored and are lost with the manager.
 """
 
 from __future__ import annotations
@@ -29,17 +29,20 @@ from flamenco_p2p.rules.frames.suspicious_frames import SeenFrame, SuspiciousFra
 from flamenco_p2p.rules.jobs.job_summary import RUNS_SCRIPT
 
 MAX_FRAMES: Final = 100_000
-"""How many frames are kept in memory; each takes 0.7 KB. The job used last is always kept."""
+"""At most this many frames, of 0.7 KB each, stay in memory. The job used last always stays."""
 
-Picture = tuple[TaskKey, int, bytes]  # a task, its frame, and the thumbnail
+# A picture is a task, its frame number and that frame's thumbnail.
+Picture = tuple[TaskKey, int, bytes]
 
 
 @dataclass(eq=False)
 class FrameChecks(ManagerPart):
     _thumbnails: Thumbnails
     _jobs: OrderedDict[JobId, SuspiciousFrames] = field(default_factory=OrderedDict)
-    _outdated: set[JobId] = field(default_factory=set)  # thumbnails were copied here since
-    _rendered: set[JobId] = field(default_factory=set)  # in this term
+    # These jobs must be loaded again, as thumbnails were copied here from another node.
+    _outdated: set[JobId] = field(default_factory=set)
+    # These jobs have had a frame rendered under this manager.
+    _rendered: set[JobId] = field(default_factory=set)
     _loading: dict[JobId, asyncio.Lock] = field(default_factory=lambda: defaultdict(asyncio.Lock))
 
     async def add(self, frames: Iterable[Picture], worker: WorkerId) -> None:
@@ -52,14 +55,18 @@ class FrameChecks(ManagerPart):
                 (await self.of_job(job_id)).add(seen)
 
     async def is_late_test(self, task: TaskKey, frame: int) -> bool:
-        """Return whether a small test frame comes after its full one, rendered ahead meanwhile."""
+        """Return whether a small test frame has arrived after the same frame in full size.
+
+        This happens when another machine has rendered ahead during the test.
+        """
         job = await self.of_job(task.job)
         found = task.no in job.tests and frame in job.frames and await self._reads.job(task.job)
-        return bool(found and found.epoch == FIRST_EPOCH)  # a repeated test is newer
+        # A test that people have repeated is newer than the full frame.
+        return bool(found and found.epoch == FIRST_EPOCH)
 
     async def faults(self, job_id: JobId) -> dict[int, str]:
         job = await self.of_job(job_id)
-        job.learn(await self._history.verdicts(job_id))  # a merge may have brought more
+        job.learn(await self._history.verdicts(job_id))  # A merge may have brought more verdicts.
         faults = dict(sorted(job.faults.items()))
         for verdict in filter(None, map(job.verdict, faults)):
             workers = map(self._live_state.named_worker, (verdict.first, verdict.second))
@@ -68,13 +75,17 @@ class FrameChecks(ManagerPart):
 
     def to_render_again(self, *, is_idle: bool) -> Iterator[tuple[TaskKey, int, SeenFrame]]:
         for job_id, job in list(self._jobs.items()):
-            # Somebody may only have looked at an old job.
+            # An old job may be loaded only because somebody has looked at it, and is not rendered
+            # again.
             if job_id in self._rendered or job_id in self._live_state.jobs:
                 for frame, seen in job.to_render_again(is_idle=is_idle):
                     yield TaskKey(job_id, seen.task), frame, seen
 
     async def record(self, task: TaskKey, verdicts: Verdicts) -> SuspiciousFrames:
-        """Store verdicts before anybody is told of them. Raises `FarmError`."""
+        """Store which of two renderings of some frames is right, before anybody is told.
+
+        Raises `FarmError`.
+        """
         if verdicts and await self._reads.level() >= VERDICTS:
             await self._proposer.propose(JudgeFrames(job=task.job, task=task.no, verdicts=verdicts))
         job = await self.of_job(task.job)
@@ -105,7 +116,8 @@ class FrameChecks(ManagerPart):
             job.step, job.is_film = _known_step(found), found.spec.type != RUNS_SCRIPT
         job.learn(await self._history.verdicts(job_id) | verdicts)
         kept = await self._history.kept_tasks(job_id) if found and found.spec.keeps else set()
-        # A new frame may well differ from a kept neighbour.
+        # Frames kept from an earlier version are ignored, as a new frame may rightly differ from
+        # them.
         stored = await self._thumbnails.beginnings(job_id)
         thumbnails = [one for one in stored if one[0].task not in kept]
         by = await self._history.renderers(job_id)
@@ -114,12 +126,15 @@ class FrameChecks(ManagerPart):
             looks = ((frame, no, read_look(start)) for (frame, no, _), start in thumbnails)
             job.add({frame: SeenFrame(no, by.get(no), look) for frame, no, look in looks if look})
 
-        await asyncio.to_thread(add_all)  # this takes seconds for large jobs
+        await asyncio.to_thread(add_all)  # This takes seconds for large jobs.
         return job
 
 
 def _known_step(job: Job) -> int:
-    """Return the distance of a job's frames if its first ones are no neighbours; else 0."""
+    """Return the step between a job's frames if they are not rendered in order; otherwise 0.
+
+    The step cannot be learned from the first finished frames then, as these are not neighbours.
+    """
     settings = msgspec.json.decode(job.spec.settings)
     try:
         has_gaps = settings.get("whole_shot_first") or settings.get("test_first") or job.spec.keeps

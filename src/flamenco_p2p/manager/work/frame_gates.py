@@ -1,4 +1,7 @@
-"""Follows the frames of jobs for which other jobs wait; see `rules/queue/waiting`."""
+"""Tells which tasks may start in jobs that follow another job frame by frame.
+
+The rule is in `rules/queue/waiting`.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from flamenco_p2p.rules.queue.waiting import FrameGate
 from flamenco_p2p.store.reads.history import QueueReads
 
 Freed = tuple[JobId, Sequence[int] | None]
-"""Tasks of a job that may be free now; None: any of them."""
+"""A job, and the numbers of its tasks that may be able to start now; None means any task."""
 
 
 class FrameGates(ManagerPart):
@@ -22,11 +25,17 @@ class FrameGates(ManagerPart):
 
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
-        self._gates: dict[JobId, dict[JobId, FrameGate]] = {}  # by the awaited job, and the other
-        self._missed: list[events.Event] | None = None  # while a gate is read
+        # The outer key is the awaited job, and the inner key is the job that waits.
+        self._gates: dict[JobId, dict[JobId, FrameGate]] = {}
+        # While a gate is read from the database, this collects events to replay afterwards.
+        self._missed: list[events.Event] | None = None
 
     async def gates(self, job: Job) -> list[FrameGate] | None:
-        """Return the gates that a job's tasks must pass; None: ask again. One call at a time."""
+        """Return the gates that a job's tasks must pass, one for each job that it waits for.
+
+        Returns None if a job has changed meanwhile; the caller must ask again then. Calls must not
+        overlap.
+        """
         awaited = [one.job for one in self._live_state.waiting_jobs.unmet_dependencies(job)]
         for other in awaited:
             if job.id not in self._gates.get(other, ()):
@@ -45,7 +54,7 @@ class FrameGates(ManagerPart):
             self.on_event(event)
 
     def on_event(self, event: events.Event) -> list[Freed]:
-        """Update from an event; return which tasks it may have freed."""
+        """Update the gates from an event, and return the tasks that may be able to start now."""
         if self._missed is not None:
             self._missed.append(event)
         if not self._gates:
@@ -69,7 +78,7 @@ class FrameGates(ManagerPart):
         return freed
 
     def _forget(self, job: JobId) -> list[Freed]:
-        """Forget the gates before and behind a job, whose tasks or dependencies have changed."""
+        """Forget all gates that involve a job, because its tasks or dependencies have changed."""
         opened = [*self._gates.pop(job, ())]
         opened += [job for gates in self._gates.values() if gates.pop(job, None) is not None]
         return [(one, None) for one in opened]

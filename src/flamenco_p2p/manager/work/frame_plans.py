@@ -37,7 +37,7 @@ class FramePlans(ManagerPart):
     _raw_passes: RawPasses
 
     def report(self, lease: Claim, update: TaskUpdate) -> bool:
-        """Learn from a report; return whether its batch has ended before its last frame."""
+        """Pass a worker's timings to the job's plan; return whether its batch ended early."""
         queue = self._ready_tasks.queue_of(lease.task.job)
         is_result = update.task_status is TaskStatus.COMPLETED and not isinstance(lease, Range)
         if queue is None or not is_result:
@@ -52,21 +52,30 @@ class FramePlans(ManagerPart):
         return bool(left)
 
     async def scene_order(self, worker: WorkerId, assignment: Assignment) -> SceneOrder | None:
-        """Return whether Cycles may keep a task's scene. It never does for a second attempt."""
+        """Return the permission for Cycles to keep its prepared scene during a task, or None.
+
+        A second attempt never gets it.
+        """
         queue = self._ready_tasks.queue_of(assignment.task.job)
         claim = self._claims.last_of(worker, assignment.task)
         if queue is None or claim is None or isinstance(claim, Extra):
             return None
-        if claim.scene_order is UNSET:  # a worker begins a reserved task anew if it has changed
+        # The order is fixed once it is sent, as a worker restarts a reserved task whose order
+        # changes.
+        if claim.scene_order is UNSET:
             is_on = self._settings.now.keep_scenes and await self._reads.level() >= KEPT_SCENES
-            is_retry = claim.chosen is not None and claim.chosen.again  # keeping may be the cause
+            # The kept scene may have caused the earlier failure.
+            is_retry = claim.chosen is not None and claim.chosen.again
             epochs = assignment.epoch, *(one.epoch for one in assignment.batch)
             order = scene_order(queue.job, epochs, len(queue.frames.by_blender))
             claim.scene_order = order if is_on and not is_retry else None
         return claim.scene_order
 
     async def check(self, _now_ms: int) -> None:
-        """Let idle workers ask again: a run may have lost its Blender, or that may be slow."""
+        """Release tasks that are reserved for Blenders that have left, and wake idle workers.
+
+        An idle worker may now take over tasks from a Blender that has left or is slow.
+        """
         at_work = defaultdict[JobId, dict[BlenderId, set[int]]](dict)
         for claim in self._claims:
             is_working = claim.stage is not Stage.LOST and claim.suspended_ms is None
@@ -82,7 +91,7 @@ class FramePlans(ManagerPart):
 
 
 def _costs_of(update: TaskUpdate) -> BlenderCosts:
-    """Workers of 0.4.0 report only the cost of a jump."""
+    """Return the costs in a worker's report. Workers of 0.4.0 report only the cost of a jump."""
     if update.jump:
         return BlenderCosts(left_out_s=update.jump.frame_s, restart_s=update.jump.restart_s)
     return update.costs or BlenderCosts()

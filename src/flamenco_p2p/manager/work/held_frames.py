@@ -1,6 +1,7 @@
-"""Learns the holds of jobs from workers' reports; see `rules/frames/holds`.
+"""Learns from workers' reports which frames of a job show the same picture, called a *hold*.
 
-The holds are only in memory. Workers report them again to a manager that knows fewer.
+See `rules/frames/holds`. The holds are only in memory. Workers report them again to a manager that
+knows fewer.
 """
 
 from __future__ import annotations
@@ -27,15 +28,21 @@ from flamenco_p2p.wire.tasks import TaskUpdate
 @dataclass(eq=False)
 class HeldFrames(ManagerPart):
     _ready_tasks: ReadyTasks
-    finished: dict[JobId, int] = field(default_factory=dict)  # see `Holds.count_finished`
+    # This counts the finished held frames of each job.
+    finished: dict[JobId, int] = field(default_factory=dict)
 
     def order_for(self, worker: WorkerId, assignment: Assignment) -> HoldOrder | None:
-        """Return what a worker may copy. Second attempts and comparisons are always rendered."""
+        """Return which frames of an assignment the worker may copy instead of rendering them.
+
+        Second attempts and comparisons are always rendered, so they get None.
+        """
         queue = self._ready_tasks.queue_of(assignment.task.job)
         claim = self._claims.last_of(worker, assignment.task)
         if queue is None or claim is None or isinstance(claim, Extra):
             return None
-        if claim.hold_order is UNSET:  # a worker begins a reserved task anew if it has changed
+        # The order is fixed once it is sent, as a worker restarts a reserved task whose order
+        # changes.
+        if claim.hold_order is UNSET:
             epochs = assignment.epoch, *(one.epoch for one in assignment.batch)
             claim.hold_order = hold_order(queue.job, epochs, queue.holds.known)
         return claim.hold_order
@@ -54,7 +61,8 @@ class HeldFrames(ManagerPart):
                     queue.frames.own(claim.blender, Reason.HOLD, copies, clock.steady_s())
         did_copy = holds.does_copy(lease.worker)
         holds.add_result(lease.worker, lease.task.no, report)
-        if did_copy and not holds.does_copy(lease.worker):  # it would render them all alone
+        # This worker has stopped copying, so it would have to render all its held frames alone.
+        if did_copy and not holds.does_copy(lease.worker):
             queue.frames.forget(Reason.HOLD, worker=lease.worker)
             self._wake_ups.wake(WORK_AVAILABLE)
 

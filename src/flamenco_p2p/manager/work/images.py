@@ -1,6 +1,7 @@
 """Choose machines for an image by their speed; see `rules/frames/image_slices`.
 
-This is only in the manager's memory. A new manager gives each machine one slice, and learns again.
+The speeds are only in the manager's memory. A new manager gives each machine one slice, and learns
+them again.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.store.reads.history import Timeline
 
 PATIENCE_S: Final = 2.0
-"""How long a waiting task is left to a quicker machine that has none: it may be gone."""
+"""A task waits only this long for a quicker idle machine, since that machine may be gone."""
 
 
 _SPEEDS_KEPT_S: Final = 60.0
@@ -34,7 +35,7 @@ _SPEEDS_KEPT_S: Final = 60.0
 @dataclass
 class _Image:
     range_times: dict[WorkerId, rules.RangeTimes] = field(default_factory=dict)
-    ended_s: float = 0.0  # when the last range has ended
+    ended_s: float = 0.0  # This is when a machine last finished a range of the image.
     wake_up: asyncio.TimerHandle | None = None
 
 
@@ -43,7 +44,8 @@ class Images(ManagerPart):
     _workers: CapableWorkers
     _images: dict[JobId, _Image] = field(default_factory=dict)
     _waiting_since: dict[TaskKey, float] = field(default_factory=dict)
-    _speeds: dict[WorkerId, float] = field(default_factory=dict)  # by frames of the same jobs
+    # Speeds are relative, and come from comparing machines on frames of the same jobs.
+    _speeds: dict[WorkerId, float] = field(default_factory=dict)
     _measured_s: float = -math.inf
 
     def size_of(self, new: Range) -> int:
@@ -79,7 +81,7 @@ class Images(ManagerPart):
         return False
 
     def _goes_on(self, worker_id: WorkerId, job: JobId, *, is_recent: bool) -> bool:
-        """Return whether a worker will probably take more of a job."""
+        """Return whether a worker will probably take more tasks of a job."""
         if leases := self._claims.leases_of(worker_id):
             return any(one.task.job == job and one.suspended_ms is None for one in leases)
         return is_recent and self._live_state.is_awake(worker_id)
@@ -103,7 +105,7 @@ class Images(ManagerPart):
     # --- images that cannot be divided go to the fastest idle machine
 
     async def waits_for_faster(self, worker: WorkerId, job: Job, key: TaskKey) -> bool:
-        """Return whether a worker should leave a task of an image to others for now."""
+        """Return whether a worker should leave an undivided image to a faster idle machine."""
         if clock.steady_s() - self._waiting_since.get(key, math.inf) >= PATIENCE_S:
             return False
         found = await self._reads.task(key)
@@ -115,7 +117,8 @@ class Images(ManagerPart):
         faster = rules.count_faster(worker, idle, await self._recent_speeds())
         if faster < max(1, job.tally.ready):
             return False
-        # Only Blender knows whether a scene can be divided: if not, its slices make nothing.
+        # Only Blender knows whether a scene can be divided. If the slices have made files, it was
+        # divided.
         if await self._files.dependency_outputs(key):
             return False
         self._begin_waiting(key)
@@ -133,6 +136,7 @@ class Images(ManagerPart):
         jobs, waiting = self._live_state.jobs, self._waiting_since
         self._waiting_since = {one: at_s for one, at_s in waiting.items() if one.job in jobs}
         self._waiting_since[key] = clock.steady_s()
-        self._images.pop(key.job, None)  # the times of empty slices would keep others away
+        # The times of the empty slices would wrongly keep other machines away.
+        self._images.pop(key.job, None)
         self._wake_ups.wake(WORK_AVAILABLE)
         asyncio.get_running_loop().call_later(1.1 * PATIENCE_S, self._wake_ups.wake, WORK_AVAILABLE)

@@ -1,4 +1,7 @@
-"""Collects the facts about a lost attempt, and proposes what `rules/jobs/lost_attempts` decides."""
+"""Repairs attempts on which the farm and a worker disagree.
+
+It collects the facts, and proposes what `rules/jobs/lost_attempts` decides.
+"""
 
 from __future__ import annotations
 
@@ -24,11 +27,15 @@ class LostAttempts(ManagerPart):
     async def repair(
         self, worker: WorkerId, task: TaskKey, attempt: AttemptId | None, sign: Sign
     ) -> Applied | None:
-        """Return the decision's outcome; None if nothing was to do, or the farm has refused it."""
+        """Settle a disagreement between the farm and a worker about an attempt.
+
+        Returns the outcome of the repairing decision; None if none was needed, or the farm refused
+        it.
+        """
         if (found := await self._reads.task(task)) is None:
             return None
         attempts, level = await self._history.attempts(task), await self._reads.level()
-        async with self._choosing:  # no other request may take the task or the worker meanwhile
+        async with self._choosing:  # No other request may take the task or the worker meanwhile.
             claims, known = self._claims, self._live_state.workers.get(worker)
             case = Case(
                 worker, attempt, found[0], found[1], attempts, level, claims.is_taken(task),
@@ -44,7 +51,7 @@ class LostAttempts(ManagerPart):
         return None
 
     async def mark_present(self, worker: WorkerId) -> None:
-        """A worker that was marked as silent is here, so nobody has to wake it."""
+        """Mark a worker that was given up as silent as awake, so that nobody has to wake it."""
         if self._live_state.worker(worker).status is WorkerStatus.ERROR:
             await self._proposer.propose(SetWorkerStatus(worker=worker, status=WorkerStatus.AWAKE))
 

@@ -29,12 +29,13 @@ from flamenco_p2p.rules.settings.flamenco_configuration import PLATFORMS
 
 @dataclass(eq=False)
 class OneBlender(ManagerPart):
-    """Chooses before a job's first frame, and again if no machine can go on with the choice."""
+    """Chooses a job's Blender before its first frame, and again if no machine can use it."""
 
     _workers: CapableWorkers
     _choosing: dict[JobId, asyncio.Lock] = field(default_factory=dict)
     _seen: list[Worker | Availability] = field(default_factory=list)
-    _waiting: dict[JobId, Job] = field(default_factory=dict)  # until the workers change
+    # No machine can go on with these jobs. They are checked again when they or the workers change.
+    _waiting: dict[JobId, Job] = field(default_factory=dict)
 
     async def may_get(self, worker: Worker, chosen: Candidate) -> bool:
         """Choose the Blender of a job, if necessary; return whether a worker may still get a frame.
@@ -56,7 +57,10 @@ class OneBlender(ManagerPart):
         return job is None or can_render(job, worker)
 
     async def expected(self, worker: Worker, task: Task, job: Job) -> Job | None:
-        """Return a job as it will be when a worker gets this frame; None: another one gets it."""
+        """Predict a job with its choice of Blender, as it will be when a worker gets this task.
+
+        Returns None if the choice would exclude that worker.
+        """
         if is_settled(job) or not await self._is_free(task):
             return job
         if (choice := next_choice(job, self._all_workers(), self._in_use(job))) is not None:
@@ -75,7 +79,7 @@ class OneBlender(ManagerPart):
         return bool(names) and names.issubset(BEST_BLENDER)
 
     def _all_workers(self) -> list[Worker]:
-        """Return all workers; those that render for nobody are as good as off."""
+        """Return all workers, marking those that accept no jobs as offline."""
         present = self._live_state.availability
         return [
             structs.replace(one, status=WorkerStatus.OFFLINE)
@@ -85,7 +89,7 @@ class OneBlender(ManagerPart):
         ]
 
     def _in_use(self, job: Job) -> set[WorkerId]:
-        """Return the workers that do not render a job now, as people need their machines."""
+        """Return the workers that do not render a job now, because people need their machines."""
         renders = self._live_state.renders
         return {one for one in self._live_state.availability if not renders(one, job)}
 
@@ -96,8 +100,9 @@ class OneBlender(ManagerPart):
         try:
             await self._proposer.propose(choice)
         except (Conflict, Unknown):
-            return  # the job has changed; the next request or round looks again
-        self._workers.files.forget_declines(job.id)  # they were about another Blender
+            return  # The job has changed; the next request or check looks at it again.
+        # Workers that declined the job did so with the former Blender.
+        self._workers.files.forget_declines(job.id)
 
     async def check(self) -> None:
         """Choose again for jobs that wait, as no machine can go on with their Blender."""
@@ -121,9 +126,10 @@ class OneBlender(ManagerPart):
                 await self._choose(job)
 
     async def allow_processors(self) -> None:
-        """Let processors render scenes for graphics cards if no machine has one, as Blender does.
+        """Let processors render scenes that want a graphics card, if no machine has a card.
 
-        If any machine has a card, on or off, the job waits: people may prefer that.
+        Blender falls back in the same way. If any machine has a card, even one that is off, the job
+        waits for it, as people may prefer that.
         """
         waiting = {
             job.id: job.spec.device
@@ -135,12 +141,13 @@ class OneBlender(ManagerPart):
         unmet = {need for need in set(waiting.values()) if _has_no_card(self._live_state, need)}
         if unmet and await self._reads.level() >= DEVICE_NEEDS:
             for job in (job for job, need in waiting.items() if need in unmet):
-                with suppress(Conflict, Unknown):  # the job has changed; the next round looks again
+                # The job has changed; the next check looks at it again.
+                with suppress(Conflict, Unknown):
                     await self._proposer.propose(AddDeviceNeed(job=job, device=CPU_ALLOWED))
 
 
 def with_processors(job: Job, live_state: LiveState) -> Job:
-    """Return a job as the next round of `allow_processors` leaves it."""
+    """Return a job as it will be after `allow_processors` has run, without waiting for that."""
     need = job.spec.device
     if need.wants_card and _has_no_card(live_state, need):
         return job.with_device(structs.replace(need, cpu_allowed=True))
@@ -148,7 +155,7 @@ def with_processors(job: Job, live_state: LiveState) -> Job:
 
 
 def _has_no_card(live_state: LiveState, need: DeviceNeed) -> bool:
-    """Return whether all machines have told their cards, and none has one for such a scene."""
+    """Return whether all machines have reported their graphics cards, and none meets `need`."""
     blenders = [one for worker in live_state.workers.values() for one in worker.blenders]
     return bool(blenders) and all(
         one.devices is not UNSET and one.devices.lacks_card_for(need) for one in blenders

@@ -1,7 +1,7 @@
-"""Tells workers when to save and use raw passes, and finds their owners.
+"""Tells workers when to save and use raw passes, and finds the machines that have them.
 
-See `rules/frames/raw_passes`. The owners follow from the results of earlier jobs, so a new manager
-finds the same ones.
+See `rules/frames/raw_passes`. These owners follow from the results of earlier jobs, so a new
+manager finds the same owners.
 """
 
 from __future__ import annotations
@@ -33,11 +33,16 @@ class RawPasses(ManagerPart):
     async def order_for(
         self, worker: WorkerId, assignment: Assignment, queue: Queue | None
     ) -> PassOrder | None:
-        """Return what a worker may do. Second attempts and comparisons are always rendered."""
+        """Return whether a worker saves raw passes for an assignment, and which passes it may use.
+
+        Second attempts and comparisons are always rendered, so they get None.
+        """
         claim = self._claims.last_of(worker, assignment.task)
         if queue is None or claim is None or isinstance(claim, Extra):
             return None
-        if claim.pass_order is UNSET:  # a worker begins a reserved task anew if it has changed
+        # The order is fixed once it is sent, as a worker restarts a reserved task whose order
+        # changes.
+        if claim.pass_order is UNSET:
             claim.pass_order = await self._new_order(queue, claim, assignment)
         order = claim.pass_order
         if order is None or rules.may_finish_again(queue.job):
@@ -53,7 +58,8 @@ class RawPasses(ManagerPart):
             return None
         if await self._reads.level() < RAW_PASSES:
             return None
-        is_retry = claim.chosen is None or claim.chosen.again  # the passes may be the cause
+        # The raw passes may have caused the earlier failure.
+        is_retry = claim.chosen is None or claim.chosen.again
         names, checked = [], []
         tasks = () if is_retry else (assignment.task.no, *(one.task for one in assignment.batch))
         owners = queue.passes or rules.PassOwners()
@@ -69,7 +75,10 @@ class RawPasses(ManagerPart):
         return PassOrder(names=tuple(names), submitted=submitted, checked=tuple(checked))
 
     async def find_owners(self, queue: Queue) -> None:
-        """Give a queue its owners, before any of its tasks is chosen."""
+        """Reserve each of a job's frames for the machine that has its raw passes, or must check it.
+
+        Call this before any task of the job is chosen.
+        """
         if queue.passes is not None:
             return
         owned = await self._owned_tasks(queue.job)
@@ -84,7 +93,7 @@ class RawPasses(ManagerPart):
         self.forget_useless(queue)
 
     def forget_useless(self, queue: Queue) -> None:
-        """Give all machines the frames whose passes no longer count."""
+        """Let any machine render a job's frames once their raw passes may no longer be used."""
         has_passes = rules.may_finish_again(queue.job) and self._settings.now.raw_passes
         if queue.passes and queue.job.spec.finish_again and not has_passes:
             queue.passes = rules.PassOwners()

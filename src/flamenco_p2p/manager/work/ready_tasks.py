@@ -1,7 +1,7 @@
 """The scheduler's index: finds the next ready task without a database read per request.
 
-It chooses the job, whose `task_queue` chooses the task. That choice is verified when the task is
-assigned.
+It chooses the job, and that job's `task_queue` chooses the task. The choice is verified when the
+task is assigned.
 """
 
 from __future__ import annotations
@@ -34,7 +34,10 @@ from flamenco_p2p.store.reads.farm import RejectionReason
 
 @dataclass(eq=False)
 class ReadyTasks(ManagerPart):
-    """All schedulable jobs with their ready tasks. `held_back`: jobs that get no workers yet."""
+    """All schedulable jobs with their ready tasks.
+
+    The jobs in `held_back` get no workers yet, as unreachable nodes may still work on them.
+    """
 
     _workers: CapableWorkers
     _images: Images
@@ -52,15 +55,17 @@ class ReadyTasks(ManagerPart):
             self._update_job(job)
 
     async def take(self, worker: Worker, job: JobId | None = None) -> Claim | None:
-        """Choose a worker's next task. `job`: only if it is of this job.
+        """Choose a worker's next task, and return the new claim on it.
 
-        Those that it has failed come last within their job, and only if nobody else can try them.
+        With `job`, the task is taken only if it belongs to that job. Tasks that the worker has
+        failed usually come last within their job, and only if no better worker can try them.
         """
         failed = self._workers.failed_jobs(worker.id)
         queues: Iterable[Queue] = self.queues_for(worker)
         blender = BlenderId(worker.id, is_beside=job is not None)
         last = self._queues.get(self._last_jobs.get(worker.id, JobId(b"")))
-        # Another job would close the Blender with the picture.
+        # A job whose picture the open Blender can copy goes first, as another job would close that
+        # Blender.
         if last and await last.can_copy(blender):
             queues = sorted(queues, key=lambda one: one is not last)
         if failed:
@@ -95,8 +100,8 @@ class ReadyTasks(ManagerPart):
         return None
 
     async def _leaves_to_others(self, worker: Worker, queue: Queue, chosen: Candidate) -> bool:
-        """Return whether a faster or newer machine should get a task, which is then put back."""
-        is_left = True  # also if the request ends meanwhile
+        """Return whether a faster or newer machine should get a task; if so, put it back."""
+        is_left = True  # The task is also put back if the request is cancelled meanwhile.
         try:
             if queue.job.spec.type == IMAGE_JOB_TYPE:
                 is_left = await self._images.waits_for_faster(worker.id, queue.job, chosen.task)
@@ -108,7 +113,11 @@ class ReadyTasks(ManagerPart):
         return is_left
 
     async def _update_gates(self, queue: Queue) -> bool:
-        """Return False if the jobs have just changed; waiting workers are woken then."""
+        """Update which tasks of a job wait for frames of other jobs.
+
+        Returns False if one of the jobs has just changed. Waiting workers are woken then, and ask
+        again.
+        """
         if (gates := await self._gates.gates(queue.job)) is None:
             return False
         if gates != queue.gates:
@@ -151,15 +160,18 @@ class ReadyTasks(ManagerPart):
         self._wake_ups.wake(WORK_AVAILABLE)  # workers that asked meanwhile have missed it
 
     async def reject(self, chosen: Candidate, worker: WorkerId) -> RejectionReason:
-        """Find out why the farm has refused a choice, so that it is not made again."""
+        """Find out why the farm has refused an assignment, so that the choice is not repeated."""
         reason = RejectionReason.WORKER
         try:
             reason = await self._reads.rejection_reason(chosen.task, worker)
         finally:
-            if reason is RejectionReason.TASK:  # an event follows when it is ready again
+            # The task is not put back, as an event will announce when it is ready again.
+            if reason is RejectionReason.TASK:
                 self._fair_queue.give_up(chosen.task)
             else:
-                self._claims.put_back(chosen)  # another term may have begun meanwhile
+                # Going through `Claims` reaches the present index, even if another term has begun
+                # meanwhile.
+                self._claims.put_back(chosen)
         if (queue := self.queue_of(chosen.job)) is not None:
             queue.exclusions.exclude(chosen, worker, reason)
         return reason
@@ -167,8 +179,8 @@ class ReadyTasks(ManagerPart):
     async def has_variables(self, worker: Worker, chosen: Candidate) -> bool:
         """Return whether the variables of a task have values on a worker's system.
 
-        If not, the worker gets no such tasks any more. Where all variables have values, only the
-        first task of a type is read, as it may name a variable that does not exist.
+        If not, the worker gets no such tasks any more. On a system where all variables have values,
+        only the first task of each type is read, in case it names a variable that does not exist.
         """
         queue, this = self.queue_of(chosen.job), (chosen.type, worker.platform)
         fitting = queue.exclusions.fitting_types if queue else set()
@@ -208,7 +220,7 @@ class ReadyTasks(ManagerPart):
                     queue.update_task(key.no, status)
             case events.TasksReady(job=job_id, tasks=tasks) if job_id in self._queues:
                 self._queues[job_id].add_ready(tasks)
-            case events.SettingsChanged():  # variables may have other values
+            case events.SettingsChanged():  # Variables that were missing may have values now.
                 for queue in self._queues.values():
                     queue.exclusions = Exclusions()
             case _:
@@ -233,5 +245,8 @@ class ReadyTasks(ManagerPart):
 
 
 def _begins_anew(before: Job, job: Job) -> bool:
-    """Return whether another Blender renders the finished tasks again; no event names them."""
+    """Return whether a job's finished tasks must be rendered again with another Blender.
+
+    No event names these tasks, so the job's ready tasks must be read anew.
+    """
     return job.spec.blender != before.spec.blender and job.tally.done < before.tally.done

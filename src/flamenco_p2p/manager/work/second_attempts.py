@@ -1,9 +1,9 @@
 """Lets a second worker render a frame that is doubtful, or that takes far too long elsewhere.
 
-The farm's data knows nothing of a second attempt before its result is used, so it can end at any
-time without a trace; but it takes the task over if the first worker loses it. Only jobs whose
-files are copied get one: there, each worker has its own folders. A new manager begins them anew,
-and keeps their verdicts (`frame_checks`).
+A second attempt is stored only when its result is used, or when it takes the task over because the
+first worker has lost it. Until then it can end at any time without a trace. Only jobs with copied
+files get second attempts, since each worker has its own folders for them. A new manager begins
+second attempts anew, but keeps their verdicts (`frame_checks`).
 """
 
 from __future__ import annotations
@@ -60,25 +60,27 @@ from flamenco_p2p.wire.tasks import TaskUpdate
 log = logging.getLogger(__name__)
 
 PICTURE_TIMEOUT_MS: Final = 20_000
-"""Thumbnails are uploaded beside the next frame, so some arrive after their task's end."""
+"""Thumbnails are awaited this long after their task's end, as they upload during the next frame."""
 
 DECISION_TIMEOUT_MS: Final = 30_000
-"""How long a verdict may wait for more frames to compare with."""
+"""The choice between two renderings of a frame waits this long for more frames to compare with."""
 
-_OFFERS: Final = 3  # a slow task gets one second attempt, but the answer with it may be lost
+# A slow task needs only one second attempt, but the answer that offers it to a worker may be lost.
+_OFFERS: Final = 3
 _ENDED: Final = (TaskStatus.COMPLETED, TaskStatus.FAILED, TaskStatus.CANCELED)
 
 Frames = tuple[int, ...]
 
 
 class SecondAttempt(Extra, eq=False, kw_only=True):
-    first: WorkerId | None  # the worker of the first attempt
+    first: WorkerId | None  # This worker has made the first attempt.
     epoch: int
     overrides: Overrides
-    doubtful: Frames  # none: the first attempt is slow
+    doubtful: Frames  # Empty if the second attempt was begun because the first is slow.
     files: tuple[OutputFile, ...] = ()
-    pictures: dict[int, bytes] = msgspec.field(default_factory=dict)  # thumbnails, by frame
-    result: TaskUpdate = TaskUpdate()  # its last report
+    # These are thumbnails by frame number.
+    pictures: dict[int, bytes] = msgspec.field(default_factory=dict)
+    result: TaskUpdate = TaskUpdate()  # This is the worker's report of the completion.
 
 
 @dataclass(eq=False)
@@ -87,12 +89,15 @@ class SecondAttempts(ManagerPart):
     _frame_checks: FrameChecks
     _thumbnails: Thumbnails
     _lost: LostAttempts
-    _rendered: list[SecondAttempt] = field(default_factory=list)  # not judged yet
+    # These second attempts are finished, but not judged yet.
+    _rendered: list[SecondAttempt] = field(default_factory=list)
     _judging: asyncio.Lock = field(default_factory=asyncio.Lock)
-    _taking_over: asyncio.Lock = field(default_factory=asyncio.Lock)  # reports wait for that
+    # Reports wait for this lock while a second attempt takes over its task.
+    _taking_over: asyncio.Lock = field(default_factory=asyncio.Lock)
     _last_begun: dict[WorkerId, TaskKey] = field(default_factory=dict)
     _slow: list[Claim] = field(default_factory=list)
-    _offers: Counter[AttemptId] = field(default_factory=Counter)  # of second ones, for slow ones
+    # This counts how often a second attempt was offered for each slow attempt.
+    _offers: Counter[AttemptId] = field(default_factory=Counter)
     _had_errors: set[tuple[JobId, WorkerId | None]] = field(default_factory=set)
 
     def _running(self) -> list[SecondAttempt]:
@@ -120,14 +125,16 @@ class SecondAttempts(ManagerPart):
         return Assignment.with_copied_files(job, task, attempt, job.spec.device_of_frames)
 
     async def find(self, worker: Worker, *, is_idle: bool) -> tuple[Task, Job, Frames] | None:
-        """Return a task that a worker should render again, and its doubtful frames.
+        """Return a task that a worker should render again, with its job and its doubtful frames.
 
-        Doubtful frames come before new ones, as their machine may go on making bad ones.
+        Doubtful frames come before new frames, as the machine that made them may go on making bad
+        ones.
         """
         wanted = self._wanted(worker.id, is_idle=is_idle)
         if not wanted or await self._reads.level() < SECOND_ATTEMPTS:
             return None
-        unsuitable: set[JobId] = set()  # a job may have thousands of doubtful frames
+        # A job may have thousands of doubtful frames, so it is ruled out only once.
+        unsuitable: set[JobId] = set()
         for key, frames in wanted:
             details = None if key.job in unsuitable else await self._reads.task(key)
             if details is None:
@@ -137,7 +144,8 @@ class SecondAttempts(ManagerPart):
                 unsuitable.add(job.id)
                 continue
             if frames and (state := await self._history.frame_state(key)):
-                if state.is_earlier:  # a second picture would have the new overrides
+                # The job's overrides have changed since, so a second picture could not be compared.
+                if state.is_earlier:
                     await self._leave_doubtful(key.job, frames)
                     continue
                 task = structs.replace(task, worker=state.worker)
@@ -147,7 +155,7 @@ class SecondAttempts(ManagerPart):
         return None
 
     def _wanted(self, worker: WorkerId | None, *, is_idle: bool) -> list[tuple[TaskKey, Frames]]:
-        """Return the tasks of other workers that need a second attempt, and the doubtful frames."""
+        """Return other workers' tasks that need a second attempt, each with its doubtful frames."""
         wanted: dict[TaskKey, Frames] = {}
         for key, frame, seen in self._frame_checks.to_render_again(is_idle=is_idle):
             if worker != seen.worker:
@@ -163,7 +171,9 @@ class SecondAttempts(ManagerPart):
     async def _can_render(self, worker: Worker, task: Task, job: Job) -> bool:
         return (
             job.spec.checkout is not None
-            and not job.conditions.is_limited  # a second attempt has no seat
+            # A second attempt does not count towards a job's limits of machines, so it could exceed
+            # them.
+            and not job.conditions.is_limited
             and (is_schedulable(job) or job.status is JobStatus.COMPLETED)
             and task.type == BLENDER_TASK_TYPE
             and can_render(job, worker)
@@ -172,7 +182,10 @@ class SecondAttempts(ManagerPart):
         )
 
     async def report(self, second: SecondAttempt, update: TaskUpdate) -> bool:
-        """Return False if the report is not taken, as the claim has ended or become a lease."""
+        """Handle a worker's report on a second attempt.
+
+        Returns False, and ignores the report, if the attempt has ended or has taken over its task.
+        """
         async with self._taking_over:
             if second.stage is Stage.ENDED:
                 return False
@@ -205,7 +218,10 @@ class SecondAttempts(ManagerPart):
             await self._give_up(second)
 
     async def _give_up(self, second: SecondAttempt) -> None:
-        """Forget an attempt without a result. Its frames stay doubtful, but are not tried again."""
+        """End a second attempt that has no result.
+
+        Its frames stay doubtful, but are not retried.
+        """
         self._claims.end(second)
         if lease := self._claims.leases.get(second.task):
             self._offers[lease.attempt] = _OFFERS
@@ -216,7 +232,10 @@ class SecondAttempts(ManagerPart):
             (await self._frame_checks.of_job(job)).given_up.update(frames)
 
     async def add_thumbnails(self, worker: WorkerId, pictures: Iterable[Picture]) -> None:
-        """Store and check thumbnails; those of a second attempt only once it is used."""
+        """Store and check thumbnails.
+
+        Those of a second attempt are stored only if its result is used.
+        """
         ordinary = []
         for task, frame, picture in pictures:
             seconds = (one for one in (*self._running(), *self._rendered) if one.task == task)
@@ -231,10 +250,11 @@ class SecondAttempts(ManagerPart):
         await self._store(worker, ordinary)
 
     async def _is_unused(self, worker: WorkerId, task: TaskKey) -> bool:
-        """Return whether a worker's second attempt has ended, and the task is another one's."""
+        """Return whether a worker's second attempt at a task has ended without being used."""
         if self._last_begun.get(worker) != task:
             return False
-        async with self._taking_over:  # its result may be about to be used
+        # The second attempt may be taking over the task at this moment.
+        async with self._taking_over:
             found = await self._reads.task(task)
         return found is not None and found[0].worker != worker
 
@@ -253,9 +273,9 @@ class SecondAttempts(ManagerPart):
                     self._rendered = [one for one in self._rendered if one is not second]
 
     async def _judge(self, second: SecondAttempt, now_ms: int) -> bool:
-        """Compare the pictures of both workers, and use those of the second one if it is right.
+        """Compare the pictures of both attempts, and use the second result if the first is wrong.
 
-        Returns False if more frames are needed to know.
+        Returns False if more frames are needed to decide.
         """
         job, first = await self._frame_checks.of_job(second.task.job), second.first or WorkerId(b"")
         erring = await self._only_one_with_errors(second)
@@ -278,19 +298,22 @@ class SecondAttempts(ManagerPart):
         if wrong:
             await self._use(second, said(why), blocked=first if first in job.bad_workers else None)
         else:
-            job.given_up.update(second.doubtful)  # also those whose pictures have not come
+            # This includes frames whose thumbnails have not arrived.
+            job.given_up.update(second.doubtful)
         return True
 
     async def _only_one_with_errors(self, second: SecondAttempt) -> WorkerId | None:
-        """Return the worker whose attempt had errors, if the other one has had none in the job.
+        """Return which of a task's two workers had errors, if the other had none in the whole job.
 
-        An open Blender may report a missing file only with its first frame.
+        The whole job counts because an open Blender may report a missing file only with its first
+        frame.
         """
         job, attempts = second.task.job, await self._history.attempts(second.task)
         both = [(one.worker, one.completion) for one in attempts if one.epoch == second.epoch]
         both.append((second.worker, completion_of(second.result)))
         here = {by for by, done in both for one in done.notices if one.code in remarks.AFTER_ERRORS}
-        self._had_errors |= {(job, by) for by in here}  # replaced or unused, it is listed nowhere
+        # The errors are remembered here, as a replaced or unused attempt is listed nowhere else.
+        self._had_errors |= {(job, by) for by in here}
         if len(here) != 1:
             return None
         in_job = await self._history.completion_remarks(job)
@@ -301,7 +324,11 @@ class SecondAttempts(ManagerPart):
     async def _use(
         self, second: SecondAttempt, why: Notice, heard_ms: int = 0, blocked: WorkerId | None = None
     ) -> None:
-        """Let the farm use the result. It is no longer wanted if the task has ended meanwhile."""
+        """Make a second attempt's result the result of its task.
+
+        The farm refuses this if the result is no longer needed, as when the slow first attempt has
+        finished.
+        """
         job = await self._reads.job(second.task.job)
         if job is None:
             return
@@ -355,7 +382,10 @@ class SecondAttempts(ManagerPart):
             )
 
     async def _hangs(self, second: SecondAttempt, now_ms: int) -> bool:
-        """Return whether an attempt looks stuck. Nobody needs it as much as its worker's time."""
+        """Return whether a second attempt looks stuck.
+
+        A suspicion is enough to end it, since its worker's time is worth more than its result.
+        """
         silent_ms, ran_ms = now_ms - second.last_progress_ms, now_ms - second.started_ms
         job = await self._reads.job(second.task.job) if silent_ms >= MIN_SUSPICIOUS_MS else None
         if job is None:
@@ -385,7 +415,8 @@ class SecondAttempts(ManagerPart):
                 usual_ms=usual[job.id] if has_usual_time(job, lease.role) else 0,
             ):
                 continue
-            if is_batch:  # its other frames come before a second attempt
+            # Giving the batch's other frames to idle workers helps more than a second attempt.
+            if is_batch:
                 self._claims.release_batch(lease)
             else:
                 slow.append(lease)

@@ -25,7 +25,11 @@ from flamenco_p2p.store.reads.farm import FarmReads
 
 
 class Queue:
-    """`runs` and `doubted` are by task type; see `Wishes`. `passes`: None until they are read."""
+    """The ready tasks of one job, from which workers take their next task.
+
+    `runs` and `doubted` are keyed by task type; `Wishes` explains `doubted`. `passes` is None until
+    the owners of raw passes have been read.
+    """
 
     def __init__(self, job: Job, reads: FarmReads, claims: Claims) -> None:
         self.job = job
@@ -38,10 +42,12 @@ class Queue:
         self.holds = Holds()
         self.passes = None if job.spec.finish_again or job.spec.check_plan else PassOwners()
         self.gates: Sequence[FrameGate] = ()
-        self._gated: dict[int, tuple[str, Position]] = {}  # wait for other jobs or approval
+        # These tasks wait for frames of other jobs, or for the approval of test frames.
+        self._gated: dict[int, tuple[str, Position]] = {}
         self._pause: PendingPause | None = None
         self._may_pause = True
-        self._tests: list[Position] = []  # the ready tasks before the pause
+        # These are the ready tasks that come before the job's pause for approval.
+        self._tests: list[Position] = []
 
     @property
     def frames(self) -> Runs:
@@ -67,9 +73,13 @@ class Queue:
     async def take_following(
         self, blender: BlenderId, after: int, task_type: str, most: int
     ) -> list[Candidate]:
-        """Take out the tasks that follow one, unless the job is doubted or not approved yet."""
+        """Take out up to `most` tasks that can follow the task number `after` in one batch.
+
+        Returns no tasks while the job may be broken, or its test frames are not approved yet.
+        """
         await self.pending_pause()
-        if self._may_pause or self.doubted:  # a batch would hurry past the approval
+        # A batch could render frames that should wait for the approval.
+        if self._may_pause or self.doubted:
             return []
         await self._load_ahead(task_type)
         runs, taken = self.runs[task_type], list[Candidate]()
@@ -81,7 +91,7 @@ class Queue:
         return taken
 
     def take_failed(self, blender: BlenderId, task: Candidate) -> Candidate | None:
-        """Take out a task that the Blender's worker has failed before, if it waits."""
+        """Take out a task that the Blender's worker has failed before, if the task is waiting."""
         runs = self.runs[task.type]
         runs.meet(blender, clock.steady_s(), self.exclusions.barred_for(blender.worker))
         if task.position not in runs.pool or self._claims.is_taken(task.task):
@@ -99,7 +109,10 @@ class Queue:
         return choice
 
     def _may_start(self, task_type: str, choice: Choice) -> bool:
-        """Verify a choice, and drop its task otherwise. It returns with its gate, or its claim."""
+        """Return whether a chosen task may start now; if not, remove it from the waiting tasks.
+
+        A removed task comes back when its gate opens, or when the claim on it ends.
+        """
         no = choice.task[1]
         if not self._passes_gates(no):
             self._gated[no] = task_type, choice.task
@@ -129,7 +142,10 @@ class Queue:
         return self._windows[task_type]
 
     async def _load_ahead(self, task_type: str) -> None:
-        """Load enough tasks for a good choice: all of them if a run may be far down the queue."""
+        """Load enough tasks for a good choice.
+
+        All tasks are loaded if those that suit one Blender may be far down the queue.
+        """
         runs = self.runs[task_type]
         has_owners = task_type == BLENDER_TASK_TYPE and (self.holds.known or self.passes)
         while not self._has_loaded_all(task_type) and (
@@ -138,14 +154,14 @@ class Queue:
             await self._window(task_type).refill(self._reads, self.job.id, task_type)
 
     def _has_loaded_all(self, task_type: str) -> bool:
-        """Return whether further pages have no task that may start."""
+        """Return whether all tasks of a type that may start now have been loaded."""
         window = self._window(task_type)
         if self._pause is None:
             return window.is_complete
         return all(window.reaches((-one.priority, one.no)) for one in self._pause.tasks)
 
     def admit(self, task_type: str, positions: Iterable[Position]) -> None:
-        """Let tasks wait for a Blender, or else for their gates."""
+        """Add tasks to the waiting ones, or set them aside if they await a job or an approval."""
         waiting = []
         for position in positions:
             if self._passes_gates(position[1]):
@@ -157,10 +173,10 @@ class Queue:
     # --- events
 
     def add_ready(self, tasks: Sequence[tuple[str, int, int]]) -> None:
-        """Add tasks, given as type, priority and number.
+        """Add tasks that have become ready, each given as its type, priority and number.
 
-        More than a window of them are read from the database later: a manager that adds 100,000 at
-        once may miss its heartbeats.
+        More than a window of tasks are read from the database later instead, because a manager that
+        adds 100,000 tasks at once may miss its heartbeats.
         """
         is_refilling = any(one.is_refilling for one in self._windows.values())
         if len(tasks) > task_window.WINDOW and not is_refilling:
@@ -194,7 +210,10 @@ class Queue:
     # --- frames of other jobs, and approval
 
     async def pending_pause(self) -> PendingPause | None:
-        """Read anew which pause holds the later tasks, until there is none."""
+        """Return the pause for approval that holds the job's later tasks back, if there is one.
+
+        The pause is read anew with each call, until the job has no pause any more.
+        """
         if self._may_pause:
             pause = await self._reads.pending_pause(self.job.id)
             before, self._pause = self._pause, pause if pause and pause.holds(self.job) else None
@@ -211,7 +230,7 @@ class Queue:
         return all(gate.allows(no) for gate in self.gates)
 
     def try_gates_again(self, numbers: Iterable[int] | None) -> None:
-        """Bring tasks back that were put aside; None: all of them."""
+        """Check again whether tasks that were set aside may start; None checks all of them."""
         by_type = defaultdict[str, list[Position]](list)
         for no in list(self._gated) if numbers is None else numbers:
             if (gated := self._gated.pop(no, None)) is not None:

@@ -1,6 +1,7 @@
 """Loads the ready tasks of one type in one job, a thousand at a time.
 
-Events keep the loaded ones up to date. So a queue starts at once, and stays small with a million.
+Events keep the loaded tasks up to date. So a job starts at once, and needs little memory even with
+a million tasks.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ WINDOW = 1000
 
 
 class Window:
-    """How far the tasks are loaded. `admit` gets each of them."""
+    """Tracks how far a job's ready tasks are loaded, and passes each loaded task to `admit`."""
 
     def __init__(self, admit: Callable[[Iterable[Position]], None]) -> None:
         self._admit = admit
@@ -32,9 +33,9 @@ class Window:
         return self.is_complete or (self._loaded_to is not None and position <= self._loaded_to)
 
     def push(self, position: Position) -> None:
-        """Admit a task if its position lies within the window."""
+        """Pass on a task that has become ready, unless a later `refill` will load it anyway."""
         if self._arrived_during_refill is not None:
-            # The refill decides how far the window reaches.
+            # Only the running refill can tell whether this task lies within the loaded part.
             self._arrived_during_refill.append(position)
         elif self.reaches(position):
             self._admit([position])

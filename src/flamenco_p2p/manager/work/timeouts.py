@@ -1,6 +1,6 @@
 """End attempts that are silent, too long or stalled, or whose machine is in use or gone.
 
-Also lists the running tasks, with those first that look stuck.
+This module also lists the running tasks, beginning with those that look stuck.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class TaskTimeouts(ManagerPart):
                 await self._time_out(lease, why)
 
     def _running_leases(self) -> list[Claim]:
-        """Return all leases but those whose machine is in use: these tasks wait."""
+        """Return all leases except those that are suspended because a person uses the machine."""
         return [one for one in self._claims.leases.values() if one.suspended_ms is None]
 
     async def running_tasks(self, now_ms: int) -> list[RunningTask]:
@@ -65,9 +65,11 @@ class TaskTimeouts(ManagerPart):
             for one in leases
         ]
         for extra in [one for one in self._claims.extras.values() if one.worker not in absent]:
-            # They have timeouts of their own, so nobody needs to look at them.
+            # Second attempts and comparisons have timeouts of their own, so they are never shown as
+            # stuck.
             shown = structs.replace(self._describe(extra, now_ms, 0), stuck="", is_repetition=True)
-            job = await self._reads.job(extra.task.job)  # it may have ended
+            # The job is read from the database, as it may have ended.
+            job = await self._reads.job(extra.task.job)
             running.append(structs.replace(shown, job_name=job.spec.name) if job else shown)
         return sorted(running, key=lambda one: (not one.stuck, -one.ran_s, one.worker_id))
 
@@ -104,11 +106,12 @@ class TaskTimeouts(ManagerPart):
     async def end_stalled(self, now_ms: int) -> None:
         for lease in self._running_leases() if self._settings.now.freeze_factor else ():
             if now_ms - lease.last_progress_ms < estimates.MIN_STALLED_MS:
-                continue  # it cannot have stalled yet
+                continue  # The task cannot have stalled yet, so the database is not read.
             found = await self._reads.task(lease.task)
             durations = await self._history.task_durations(found[1], found[0].type) if found else []
             why = estimates.stalled_reason(
-                silent_ms=now_ms - lease.last_progress_ms,  # it may have progressed meanwhile
+                # The task may have made progress during the reads above.
+                silent_ms=now_ms - lease.last_progress_ms,
                 steps_done=lease.steps_done,
                 steps_total=lease.steps_total,
                 finished_tasks=durations,
@@ -129,14 +132,15 @@ class TaskTimeouts(ManagerPart):
     async def move_waiting_tasks(self, now_ms: int) -> None:
         """Requeue tasks that are suspended on a machine in use, or whose node has ended.
 
-        Another worker must render a suspended frame from the start. So the frame waits for as long
-        as it has been rendered: that costs at most twice the time of the better choice, which
-        nobody can know. It does not wait if the machine's own person has a job for it.
+        Another worker must render a suspended frame from the start, and nobody knows when the
+        machine will be free again. So the frame waits for as long as it has been rendered, which
+        costs at most twice the time of the better choice. It does not wait if the person at that
+        machine has a job for it.
         """
         for lease in list(self._claims.leases.values()):
             try:
                 activity = await self._why_move(lease, now_ms)
-            except Unknown:  # its job has just been removed
+            except Unknown:  # The task's job has just been removed.
                 continue
             if activity:
                 decision = HandBackTasks(
@@ -162,7 +166,7 @@ class TaskTimeouts(ManagerPart):
         return bool(free and free & await self._workers.untried(lease.task, lease.worker))
 
     async def _blocks_own_job(self, lease: Claim) -> bool:
-        """Return whether the worker would begin a task now for which no other one is free."""
+        """Return whether a suspended task keeps its machine from a job that lacks free workers."""
         state, capable = self._live_state, self._workers
         worker = state.workers.get(lease.worker)
         if worker is None or self._settings.now.is_paused:

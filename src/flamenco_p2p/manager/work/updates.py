@@ -2,8 +2,9 @@
 
 How a task ended is replicated, its log goes into a file, and its progress is only published.
 
-A report that arrives twice, for instance because the manager changed, takes effect once: a failure
-by its request id, a log by `redelivered`; repeating a completion changes nothing.
+A report may arrive twice, for instance because the manager has changed, but takes effect once. A
+repeated failure is recognized by its request id, and a repeated log by `redelivered`. Repeating a
+completion changes nothing.
 """
 
 from __future__ import annotations
@@ -39,12 +40,15 @@ from flamenco_p2p.wire import tasks as wire
 
 
 class _Attempt(NamedTuple):
-    """The subject of a report. `id`: None: the worker's last attempt at the task."""
+    """The attempt that a report is about.
+
+    An `id` of None means the worker's last attempt at the task.
+    """
 
     worker: WorkerId
     task: TaskKey
     id: AttemptId | None
-    reserved_epoch: int = 0  # see `TaskUpdates._reserved_epoch`
+    reserved_epoch: int = 0  # This is 0 unless the attempt was only reserved, and never assigned.
 
 
 @dataclass(eq=False)
@@ -55,7 +59,8 @@ class TaskUpdates(ManagerPart):
     async def report(
         self, lease: Claim, update: wire.TaskUpdate, request: RequestId | None
     ) -> None:
-        self._show_progress(lease, update)  # before anything is awaited: the lease may end
+        # This must precede every `await`, during which the lease may end.
+        self._show_progress(lease, update)
         await self._append_log(lease.worker, lease.task, update)
         attempt = _Attempt(lease.worker, lease.task, lease.attempt)
         await self._record_outcome(attempt, update, request)
@@ -122,7 +127,8 @@ class TaskUpdates(ManagerPart):
         if update.task_status is TaskStatus.COMPLETED:
             await self._complete(attempt, update)
             self._workers.probation.record_success(attempt.worker)
-            # An open Blender keeps more data than a frame needs.
+            # Memory is learned only from a freshly opened file, as an open Blender keeps more data
+            # than a frame needs.
             if not update.times or update.times.starting or update.times.reopening:
                 await self._learn_memory(attempt.task, completion_of(update).peak_bytes)
             return
@@ -143,9 +149,11 @@ class TaskUpdates(ManagerPart):
         worker, key, activity = attempt.worker, attempt.task, update.activity or ""
         job = self._live_state.jobs.get(key.job)
         cause = sentences.read_return_cause(update.cause, activity)
-        # Older workers name no cause for missing files.
+        # Older workers name no cause for missing files. So a missing cause means "in use" only if
+        # the worker also reports its machine as unavailable.
         gives_way = cause is None and self._live_state.availability_of(worker).reason
-        if job and cause is ReturnCause.NOT_SHARED:  # a drive can be mounted at any moment
+        # The pause does not grow, since the shared drive can be mounted at any moment.
+        if job and cause is ReturnCause.NOT_SHARED:
             self._workers.files.record_decline(job, worker, activity, is_growing=False)
         elif job and job.spec.checkout and not gives_way:
             if cause is not ReturnCause.NO_DISK_SPACE:
@@ -184,7 +192,7 @@ class TaskUpdates(ManagerPart):
             )  # fmt: skip
             return
         await self._record_results(attempt, update)
-        # Older members find the memory only in messages without times.
+        # Older members can read the used memory only from a message that has no times appended.
         activity = message_of(update) if level >= TASK_TIMES else update.activity or ""
         await self._proposer.propose(
             jd.CompleteTask(
@@ -204,7 +212,7 @@ class TaskUpdates(ManagerPart):
             for one in worker.blenders
             if one.devices is not UNSET
         )
-        # Only the sizes of machines count, so that few tasks change the job.
+        # The need is rounded to the memory of an actual machine, so that it changes rarely.
         too_small = max((size for size in sizes if size <= peak_mib), default=0)
         if (
             too_small > job.spec.device.memory_over_mib
@@ -215,7 +223,10 @@ class TaskUpdates(ManagerPart):
             await self._proposer.propose(jd.AddDeviceNeed(job=key.job, device=need))
 
     async def _is_impossible_preview(self, worker: WorkerId, key: TaskKey) -> bool:
-        """Return whether a job would wait forever for a video that nobody requested."""
+        """Return whether a task is an automatic preview video that no other worker can try.
+
+        The job would otherwise wait forever for a video that nobody has requested.
+        """
         if (details := await self._reads.task(key)) is None:
             return False
         task = details[0]
@@ -268,14 +279,17 @@ def _task_result(result: wire.BatchResult) -> TaskResult:
 
 
 def _is_late_log(update: wire.TaskUpdate, task: Task, worker: WorkerId) -> bool:
-    """Return whether an update has last lines of Flamenco's worker, which names no attempt."""
+    """Return whether an update only brings the last log lines of a task that has ended.
+
+    Only Flamenco's workers send such updates, which name no attempt.
+    """
     has_ended = task.status not in (TaskStatus.QUEUED, TaskStatus.PAUSED, TaskStatus.ACTIVE)
     is_only_log = bool(update.log) and not update.task_status and not update.attempt
     return is_only_log and has_ended and task.worker == worker
 
 
 def _with_assignment_note(part: wire.BatchLog, worker_name: str) -> str:
-    """Return a part of a log; the first one begins as if its task had been assigned."""
+    """Return a piece of a batch task's log; the first piece gets an "assigned to" line."""
     if (attempt := parse_id(part.attempt)) is None:
         return part.log
     return f"{assignment_note(worker_name, AttemptId(attempt))}\n{part.log}"
@@ -289,7 +303,10 @@ class TaskLogNotes(ManagerPart):
 
     @contextmanager
     def leaving_out(self, job: JobId) -> Iterator[None]:
-        """Write no lines about a job meanwhile: its tasks have ended long ago, in another farm."""
+        """Write no lines into a job's task logs within this context.
+
+        This is for imported jobs, whose tasks have ended long ago in another farm.
+        """
         self._left_out.append(job)
         try:
             yield
@@ -297,7 +314,10 @@ class TaskLogNotes(ManagerPart):
             self._left_out.remove(job)
 
     def note_inherited_leases(self) -> None:
-        """Mark whose lines follow: the last manager may go on with the logs in a split farm."""
+        """Write into each running task's log which worker's lines follow.
+
+        In a split farm, the former manager may go on writing its own part of the same logs.
+        """
         for lease in self._claims.leases.values():
             self._note_lease(lease.worker, lease.task, lease.attempt, " (continued)")
 

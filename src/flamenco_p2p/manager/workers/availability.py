@@ -1,4 +1,8 @@
-"""Which workers can take tasks: by their abilities, machines' use, failures and access to files."""
+"""Decides which workers can take tasks.
+
+That depends on their abilities, on whether people use their machines, on their recent failures, and
+on their access to a job's files.
+"""
 
 from __future__ import annotations
 
@@ -40,10 +44,10 @@ class CapableWorkers(ManagerPart):
         self.probation = Probation(context, self.use)
 
     async def available(self, job: Job, task_type: str, commands: bytes = b"[]") -> set[WorkerId]:
-        """Return the workers that are there for tasks of a type of a job, or with these commands.
+        """Return the awake workers that can run a job's tasks of a type, with these commands.
 
-        A machine that is off may stay off, so no task waits for it. Workers that fail everything
-        are left out, unless all do and nobody has done better.
+        A machine that is off may stay off, so no task waits for it. Workers that fail every task
+        are left out. If all workers do so, only those that are shown to be at fault are left out.
         """
         blocked = await self._reads.blocked_workers(job.id)
         there = {
@@ -60,7 +64,7 @@ class CapableWorkers(ManagerPart):
         return good or {one for one in there if not self.is_at_fault(one, job, task_type)}
 
     def can_work_on(self, worker_id: WorkerId, job: Job) -> bool:
-        """Return whether a worker is awake, and takes a job."""
+        """Return whether a worker is awake, accepts a job, and can get the job's files."""
         state = self._live_state
         return worker_id in state.awake_workers() and self.takes(state.worker(worker_id), job)
 
@@ -69,7 +73,7 @@ class CapableWorkers(ManagerPart):
         return self._live_state.renders(worker.id, job) and self.files.can_access_files(job, worker)
 
     def rivals_of(self, job: Job) -> Callable[[Job], bool]:
-        """Return a test of whether another job could now have a worker that suits this one."""
+        """Return a function that tells whether another job competes with `job` for a worker now."""
         workers = [one for one in self._live_state.responding_workers() if can_work_on(job, one)]
         return lambda other: (
             not self.files.unavailable_reason(other)
@@ -77,9 +81,10 @@ class CapableWorkers(ManagerPart):
         )
 
     def is_at_fault(self, worker: WorkerId, job: Job, task_type: str) -> bool:
-        """Return whether a worker fails everything because of itself.
+        """Return whether a worker that fails every task is itself the cause, rather than the jobs.
 
-        Others have shown it, or it has failed several jobs while the others were away.
+        That is so if other workers have completed its failed tasks, or if it has failed several
+        jobs while the other workers were away.
         """
         streak = self.probation.streak_of(worker)
         return streak.is_proven or (
@@ -97,32 +102,35 @@ class CapableWorkers(ManagerPart):
         return await self.available(job, task.type, task.commands) - {worker, *failed_by}
 
     async def must_leave(self, worker: WorkerId, job: Job, task_type: str) -> bool:
-        """Return whether a worker that failed everything leaves tasks to others for now.
+        """Return whether a worker that fails every task must leave a job to others for now.
 
-        If there are no others, it tries each job once: the failed ones may have been at fault.
+        If there are no other workers, it tries each job once, since the failed jobs may have been
+        at fault.
         """
         if not self.probation.is_pausing(worker):
             return False
         streak = self.probation.streak_of(worker)
         if not (streak.is_proven or streak.spans_jobs or job.id in streak.jobs):
-            return False  # it has failed only one job, which nobody else has tried
+            # The worker has failed only one other job, and nobody has shown that the job is sound.
+            return False
         there = await self.available(job, task_type)
         failed = self.failed_jobs(worker)
         may_try = not there and job.id not in failed and len(failed) < _MOST_JOBS_TRIED
         return worker not in there and not may_try
 
     def failed_jobs(self, worker: WorkerId) -> Collection[JobId]:
-        """Return the jobs that a worker tries last, as it fails everything."""
+        """Return the jobs that a worker on probation has failed, and therefore tries last."""
         streak = self.probation.streak_of(worker)
         return streak.jobs if streak.is_long else ()
 
     async def may_repeat(
         self, worker: WorkerId, task: Task, job: Job, failed_by: Collection[WorkerId]
     ) -> bool:
-        """Return whether a worker may try a task again that it has failed.
+        """Return whether a worker may retry a task that it has failed.
 
-        Others come first: those that have not tried it yet, then those with fewer other failures.
-        If the former are busy, the worker has a second try meanwhile.
+        Other workers come first: those that have not tried the task yet, and those with fewer
+        failures of other tasks. If all workers that have not tried it are busy, this worker gets a
+        second try meanwhile.
         """
         there = await self.available(job, task.type, task.commands)
         if worker not in there or await self._reads.level() < FAIR_FAILURES:
@@ -138,7 +146,10 @@ class CapableWorkers(ManagerPart):
 
 
 class WorkerAvailability(ManagerPart):
-    """Knows for whom each machine renders. Only the manager gets the workers' reports."""
+    """Knows whose jobs each machine accepts now.
+
+    Only the manager gets the workers' reports on that.
+    """
 
     async def load(self) -> None:
         """Load who has submitted jobs. No events may arrive meanwhile."""
@@ -151,7 +162,7 @@ class WorkerAvailability(ManagerPart):
             self._forget_old_trouble(event.worker)
 
     def _forget_old_trouble(self, worker: Worker) -> None:
-        """Forget the failures of a worker that a person has just woken, before it is shown."""
+        """Clear the note on a worker's failures as soon as a person wakes the worker."""
         known = self._live_state.workers.get(worker.id)
         present = self._live_state.availability.get(worker.id)
         if known and present and present.trouble and worker.requested_ms > known.requested_ms:
@@ -170,16 +181,20 @@ class WorkerAvailability(ManagerPart):
         )
         self._update(worker, present, now_ms)
         if (extra := self._claims.extras.get(worker)) and extra.task in present.held:
-            self._claims.end(extra)  # it would keep its memory, and the work from other machines
+            # Suspended extra work would only occupy memory, and keep other machines from doing it.
+            self._claims.end(extra)
 
     def show_extra(self, worker: WorkerId) -> None:
-        """Show a worker's extra work, which members have no claim for; or tell it of its end."""
+        """Tell a worker and the members that its second attempt or comparison began or ended.
+
+        Members have no claim for such work, so they learn of it through the worker's availability.
+        """
         extra = self._claims.extras.get(worker)
         self.show(worker, second_attempt=None if extra is None else extra.task)
         self._wake_ups.wake(worker)
 
     def show(self, worker: WorkerId, **fields: object) -> None:
-        """Change those fields of a worker's availability that are only for people."""
+        """Change fields of a worker's availability that are only for display."""
         before = self._live_state.availability_of(worker)
         if (present := structs.replace(before, **fields)) != before:
             self._live_state.availability[worker] = present
@@ -188,11 +203,14 @@ class WorkerAvailability(ManagerPart):
     def _update(self, worker: WorkerId, present: Availability, now_ms: int) -> None:
         if self._live_state.update_availability(worker, present, now_ms):
             self._bus.publish([events.AvailabilityChanged(worker=worker)])
-            self._wake_ups.wake(worker)  # it may wait for a task
+            self._wake_ups.wake(worker)  # The worker may be waiting for a task.
             self._wake_ups.wake(WORK_AVAILABLE)
 
     def would_be_own(self, worker: WorkerId, submitter: str) -> bool:
-        """Return `LiveState.is_own` for the next job of a submitter, who may be new to the farm."""
+        """Return whether a submitter's next job would belong to the person at a worker's machine.
+
+        Unlike `LiveState.is_own`, this also works for a submitter who is new to the farm.
+        """
         state = self._live_state
         known = state.submitters | {submitter_name(submitter)}
         return is_own_job(submitter, state.availability_of(worker).person, known)
@@ -200,10 +218,11 @@ class WorkerAvailability(ManagerPart):
 
 @dataclass(eq=False)
 class Probation(ManagerPart):
-    """Knows which workers fail one task after another, and when they may try the next one.
+    """Knows which workers fail one task after another, and when they may try the next task.
 
-    The facts are in the farm's tables, so a new manager knows the same. After people have changed
-    things, they are read again within seconds; until then a worker may have another try.
+    The facts are in the farm's tables, so a new manager knows the same. After a person has requeued
+    tasks or woken a worker, the facts are read again within seconds. Until then the worker may have
+    another try.
     """
 
     _availability: WorkerAvailability
@@ -213,25 +232,32 @@ class Probation(ManagerPart):
     def on_event(self, event: events.JobChanged | events.WorkerChanged) -> None:
         match event:
             case events.JobChanged(refresh_tasks=True):
-                self._streaks.clear()  # a person may have requeued its tasks, or unblocked workers
+                # A person may have requeued the job's tasks, or unblocked workers.
+                self._streaks.clear()
             case events.WorkerChanged(worker=worker) if worker.deleted_ms is not None:
                 self._streaks.pop(worker.id, None)
                 self._restarted.discard(worker.id)
             case events.WorkerChanged(worker=worker, previous=previous):
-                self._streaks.pop(worker.id, None)  # a person may have woken it
+                # A person may have woken the worker, which gives it a fresh start.
+                self._streaks.pop(worker.id, None)
                 if previous is not None and worker.status is WorkerStatus.STARTING:
-                    self._restarted.add(worker.id)  # its machine may have been repaired
+                    # The worker has restarted, so its machine may have been repaired.
+                    self._restarted.add(worker.id)
             case _:
                 pass
 
     async def check(self, _now_ms: int) -> None:
-        """Look at all workers again that are new here or had failures: others may share them."""
+        """Read the failures again of all workers that have some, or were not looked at yet.
+
+        Another worker may have failed or completed the same tasks since, which changes whose fault
+        they are.
+        """
         for worker in list(self._live_state.workers):
             if self._streaks.get(worker) != NO_STREAK:
                 await self.update(worker)
 
     async def update(self, worker: WorkerId) -> None:
-        """Read again what a worker has failed since its last success."""
+        """Read from the tables again which tasks a worker has failed since its last success."""
         known = self._live_state.workers.get(worker)
         if known is None or await self._reads.level() < FAIR_FAILURES:
             return
@@ -253,15 +279,16 @@ class Probation(ManagerPart):
         return self._streaks.get(worker, NO_STREAK)
 
     def is_pausing(self, worker: WorkerId) -> bool:
-        """Return whether a worker gets nothing for now that others could do."""
+        """Return whether a failing worker must wait now, and leave tasks to other workers."""
         next_ms = self.streak_of(worker).next_task_ms
         return clock.now_ms() < next_ms and worker not in self._restarted
 
 
 class _Declined(NamedTuple):
-    """A worker that returned a task of a job gets none of it until then. `why`: its message.
+    """Records that a worker has handed back a task, and gets no task of that job until `until_s`.
 
-    `epoch`: the job's; tasks that are requeued later may not have the same obstacle.
+    `why` is the worker's message. `epoch` is the job's epoch at that time; the record ends with it,
+    as requeued tasks may not have the same obstacle.
     """
 
     epoch: int
@@ -274,15 +301,21 @@ class _Declined(NamedTuple):
 
 
 class _Needed(NamedTuple):
-    """The holders of the results that a returned task needs, while its job is in this `state`."""
+    """The nodes that hold the earlier results that a handed-back task needs.
+
+    The record applies while the job's epoch and its number of finished tasks equal `state`.
+    """
 
     state: tuple[int, int]
-    step: str  # the task's name
+    step: str  # This is the name of the task.
     holders: Collection[Holders]
 
 
 class FileLocations(ManagerPart):
-    """Knows which nodes have each job's copied files. `FileAvailability` notes which are `up`."""
+    """Knows which nodes have the copied files of each job.
+
+    `up` are the nodes that are online; `FileAvailability` keeps that set up to date.
+    """
 
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
@@ -308,16 +341,17 @@ class FileLocations(ManagerPart):
 
 
 class FileAvailability(ManagerPart):
-    """Knows which workers can get a job's copied files: where these are, and which nodes are up.
+    """Knows which workers can get a job's copied files, by where these are and which nodes are up.
 
-    A job for which no node has reported files counts as available. A worker that returned a task,
-    for instance because its disk is full, gets other work for a while.
+    A job for which no node has reported files counts as available. A worker that has handed back a
+    task, for instance because its disk is full, gets other work for a while.
     """
 
     def __init__(self, context: ManagerContext, locations: FileLocations) -> None:
         super().__init__(context)
         self._locations = locations
-        self._down_s: dict[NodeId, float] = {}  # since when, as far as this node knows
+        # This holds since when each node has been down, as far as this node knows.
+        self._down_s: dict[NodeId, float] = {}
         self._up_s: dict[NodeId, float] = {}
         self._declined: dict[tuple[JobId, WorkerId], _Declined] = {}
         self._needed: dict[JobId, _Needed] = {}
@@ -340,7 +374,7 @@ class FileAvailability(ManagerPart):
         self._track_uptimes({node.id for node in nodes}, now_s)
         since_s, self._checked_s = self._checked_s, now_s
         if not up <= before:
-            self._declined.clear()  # a node that is back may have the missing files
+            self._declined.clear()  # A node that is back may have the missing files.
             return True
         return any(since_s < entry.until_s <= now_s for entry in self._declined.values())
 
@@ -356,16 +390,21 @@ class FileAvailability(ManagerPart):
     def record_decline(
         self, job: Job, worker: WorkerId, why: str, *, is_growing: bool = True
     ) -> None:
-        """Keep a worker from a job whose task it returned. `is_growing`: for longer each time."""
+        """Keep a worker from a job for a while, as it has handed back one of the job's tasks.
+
+        With `is_growing`, the pause doubles each time.
+        """
         before = self._declined.get((job.id, worker)) if is_growing else None
         pause_s = FIRST_BACKOFF_S if before is None else min(2 * before.backoff_s, MAX_BACKOFF_S)
-        if self._missing_holders(job):  # their return ends the pause
+        # A retry is useless until the nodes with the needed results return, which ends the pause
+        # anyway.
+        if self._missing_holders(job):
             pause_s = MAX_BACKOFF_S
         until_s = clock.steady_s() + pause_s
         self._declined[job.id, worker] = _Declined(job.epoch, until_s, pause_s, why)
 
     async def record_needed_results(self, job: Job, task: TaskKey) -> None:
-        """Note where the results are that a returned task needs, to explain why its job waits."""
+        """Note which nodes have the results that a handed-back task needs, to explain the wait."""
         holders = await self._files.holders_of_dependencies(task)
         for awaited in job.conditions.after:
             results = await self._files.of_jobs_before.read(
@@ -376,7 +415,7 @@ class FileAvailability(ManagerPart):
             self._needed[job.id] = _Needed((job.epoch, job.tally.done), found[0].name, holders)
 
     def forget_declines(self, job: JobId) -> None:
-        """Let all workers have tasks of a job again, since the reason for returning one is gone."""
+        """Let all workers have a job's tasks again, as their reason to decline them is gone."""
         self._declined = {key: entry for key, entry in self._declined.items() if key[0] != job}
 
     # --- queries
@@ -385,15 +424,16 @@ class FileAvailability(ManagerPart):
         return not self._locations.up.isdisjoint(nodes)
 
     def all_down_for(self, nodes: Collection[NodeId], for_s: float, now_s: float) -> bool:
-        """Return whether all these nodes have been down for so long; True if there are none."""
-        self._track_uptimes(nodes, now_s)  # `check_nodes` leaves out former members
+        """Return whether all these nodes have been down for `for_s`; True if there are none."""
+        # The nodes may include former members, which `check_nodes` does not track.
+        self._track_uptimes(nodes, now_s)
         return all(now_s - self._down_s.get(node, now_s) >= for_s for node in nodes)
 
     def is_up_for(self, node: NodeId, for_s: float, now_s: float) -> bool:
         return now_s - self._up_s.get(node, now_s) >= for_s
 
     def can_access_files(self, job: Job, worker: Worker) -> bool:
-        """Return whether a worker can get a job's files, and has not returned a task lately."""
+        """Return whether a worker can get a job's files, and has not lately declined the job."""
         declined = self._declined.get((job.id, worker.id))
         if declined is not None and declined.applies(job, clock.steady_s()):
             return False
@@ -412,7 +452,7 @@ class FileAvailability(ManagerPart):
         }
 
     def unavailable_reason(self, job: Job) -> str:
-        """Return why no worker can get the files of a job; "" if one can."""
+        """Return why no worker can get the files of a job; "" if some worker can."""
         locations = self._locations.of_jobs.get(job.id)
         if job.spec.checkout is None or locations is None or self.any_up(locations):
             return self._stranded_reason(job)
@@ -427,12 +467,13 @@ class FileAvailability(ManagerPart):
         text = f"{step} needs earlier results, but {self._named(off)} cannot be reached."
         checkout, after_ms = job.spec.checkout, self._settings.now.lost_after_ms
         is_undelivered = checkout is not None and checkout.submitting_node not in off
-        if after_ms and is_undelivered and not job.conditions.after:  # not another job's results
+        # A job with dependencies may lack another job's results, so it gets no such promise.
+        if after_ms and is_undelivered and not job.conditions.after:
             text += f" After {describe_duration(after_ms)} of absence, they are rendered again."
         return text
 
     def _missing_holders(self, job: Job) -> set[NodeId]:
-        """Return the nodes that are off, and alone have results that a returned task needs."""
+        """Return the nodes that are off and have the only copies of results that a job needs."""
         needed = self._needed.get(job.id)
         if needed is None or needed.state != (job.epoch, job.tally.done):
             return set()

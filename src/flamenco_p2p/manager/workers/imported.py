@@ -16,7 +16,7 @@ NO_SECRET: Final = bytes(32)
 
 
 class ImportedWorkers(ManagerPart):
-    """Keeps the tags and sleep schedules of Flamenco's workers until their machines come.
+    """Keeps the tags and sleep schedules of imported Flamenco workers until their machines join.
 
     Flamenco stores passwords in a form that this program does not read, and most machines will run
     a node instead. So an imported worker is a placeholder that nobody can sign on as. The first
@@ -55,12 +55,16 @@ class ImportedWorkers(ManagerPart):
                 await self._proposer.propose(d.SetWorkerTags(worker=worker, tags=tags))
             if old.sleep is not None and new.sleep is None:
                 await self._proposer.propose(d.SetSleepSchedule(worker=worker, schedule=old.sleep))
-            with suppress(Unknown):  # another worker of this name was as quick
+            # Another worker of the same name may have removed the placeholder first.
+            with suppress(Unknown):
                 await self._proposer.propose(d.RemoveWorker(worker=old.id))
 
 
 def _replaces(new: Worker, old: Worker) -> bool:
-    """Flamenco names a worker after its host with the domain, and a node without."""
+    """Return whether a real worker is the successor of an imported placeholder, by their names.
+
+    Flamenco names a worker after its host with the domain, while a node leaves the domain out.
+    """
     name = old.name.casefold()
     return (
         old.secret_digest == NO_SECRET != new.secret_digest

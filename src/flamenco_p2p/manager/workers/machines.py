@@ -1,6 +1,6 @@
-"""The farm's machines: one that has left, was replaced or does not exist any more is forgotten.
+"""Removes machines from the farm that have left, were replaced or no longer exist.
 
-If it comes back after all, it joins again as a new one.
+A machine that comes back after all joins again as a new machine.
 """
 
 from __future__ import annotations
@@ -23,20 +23,25 @@ from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.rules.cluster.members import replaced_machines
 from flamenco_p2p.rules.lock import parse_access
 
-TEMPORARY_SILENCE_MS = 600_000  # until then it may only be cut off, and still be paid for
+# A temporary machine that is silent for less may only be cut off, and may still cost money.
+TEMPORARY_SILENCE_MS = 600_000
 
 
 class Machines(ManagerPart):
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
-        self._settled: dict[NodeId | None, NodeId] = {}  # removed nodes whose copies are on
-        self._duplicates: set[WorkerId] = set()  # at the last check
-        self._strangers: list[NodeView] = []  # at the last check
+        # This maps removed nodes to the running copies of their data folders that were already
+        # handled.
+        self._settled: dict[NodeId | None, NodeId] = {}
+        # These workers looked like duplicates at the last check.
+        self._duplicates: set[WorkerId] = set()
+        # The lock had not admitted these machines at the last check.
+        self._strangers: list[NodeView] = []
 
     async def forget(self, node: NodeId, *, lose_results: bool = False) -> None:
         """Remove a machine that is gone, and its workers.
 
-        Raises `Unknown`, and `Conflict` if it is on or has undelivered results.
+        Raises `Unknown`, and `Conflict` if the machine is on or has undelivered results.
         """
         view = next((one for one in self._nodes() if one.id == node), None)
         if view is None:
@@ -61,7 +66,8 @@ class Machines(ManagerPart):
         """Store what a machine does when the queue is done. Raises `Conflict`."""
         if all(one.id != node for one in self._nodes()):
             raise Conflict("The farm does not know this machine yet.", remedy="Try again.")
-        for worker in self._workers_of(node):  # its sleep is no silence
+        # The machine may be about to sleep, and must not be given up as silent for that.
+        for worker in self._workers_of(node):
             self._live_state.mark_seen(worker.id, clock.now_ms())
         text = msgspec.json.encode(plan).decode()
         await self._proposer.propose(
@@ -75,14 +81,18 @@ class Machines(ManagerPart):
             await self._forget(views[node])
 
     async def forget_unadmitted(self) -> None:
-        """Forget the machines of a newcomer's former farm, so that no later lock lets them in."""
+        """Remove the recorded machines that the farm's lock has not admitted.
+
+        They come from a newcomer's former farm, and a later lock would otherwise let them in.
+        """
         for view in await self._unadmitted():
             await self._forget(view)
 
     async def _unadmitted(self) -> list[NodeView]:
         _, known, _ = await self._reads.identity()
         access = parse_access(await self._reads.settings())
-        # A removed machine manages its own farm with a new key until it has returned.
+        # The manager always counts as admitted: a removed machine manages its own farm with a new
+        # key until it has returned.
         leader_keys = (one.public_key for one in self._nodes() if one.role == "leader")
         keys = {*access.machines, *leader_keys}
         return [
@@ -92,9 +102,9 @@ class Machines(ManagerPart):
         ]
 
     async def require_no_results(self, node: NodeId, *, has_successor: bool = False) -> None:
-        """Raise `Conflict` if undelivered results would be lost without a machine.
+        """Raise `Conflict` if removing a machine would lose undelivered results.
 
-        `has_successor`: another one delivers its results.
+        `has_successor` says that another machine takes over the deliveries to this machine.
         """
         members = {node, *(one.id for one in self._nodes() if not one.temporary)}
         needed = await self._files.results_that_need(
@@ -119,7 +129,7 @@ class Machines(ManagerPart):
     async def remove_worker(self, worker_id: WorkerId, request: RequestId) -> None:
         """Delete a worker; its tasks are queued again. Raises `Unknown`.
 
-        Its machine is forgotten, too, if that is off and nobody needs it.
+        Its machine is forgotten, too, if that machine is off and no undelivered result needs it.
         """
         worker = self._live_state.workers.get(worker_id)
         await self._proposer.propose(decisions.RemoveWorker(worker=worker_id), request=request)
@@ -128,7 +138,10 @@ class Machines(ManagerPart):
                 await self.forget(worker.node)
 
     async def _forget(self, node: NodeView) -> None:
-        """Remove a machine. Its workers go first: if that is interrupted, the next try finds it."""
+        """Remove a machine and its workers.
+
+        The workers go first, so that a retry after an interruption still finds the machine.
+        """
         for worker in self._workers_of(node.id):
             await self._proposer.propose(decisions.RemoveWorker(worker=worker.id))
         await self._proposer.propose(
@@ -158,27 +171,33 @@ class Machines(ManagerPart):
             await asyncio.gather(*map(self._proposer.propose, removals))
 
     async def check(self) -> None:
-        """Let machines that were set up anew replace their old selves, with tags and schedule."""
+        """Let reinstalled machines replace their old entries, and remove duplicates and strangers.
+
+        A reinstalled machine takes over the tags and the sleep schedule of its old entry.
+        """
         with_workers = {one.node for one in self._live_state.workers.values()}
         permanent = [one for one in self._nodes() if not one.temporary]
         for old, new in replaced_machines(permanent, with_workers):
             if self._workers_of(old) and not self._workers_of(new):
-                continue  # the new worker has not registered yet
+                continue  # The new machine's worker has not registered yet.
             await self._hand_over(old, new)
-            with suppress(Conflict):  # it has results; people decide about them
+            # The old machine has undelivered results, so a person must decide.
+            with suppress(Conflict):
                 await self.forget(old)
         await self._name_successors()
         await self._remove_duplicates()
-        # In a merge, a machine's row may arrive before the one that admits it.
+        # A machine is removed only at its second check, since in a merge its row may arrive before
+        # the row that admits it.
         before, self._strangers = self._strangers, await self._unadmitted()
         for view in (one for one in self._strangers if one in before):
             await self._forget(view)
 
     async def _remove_duplicates(self) -> None:
-        """Remove workers that have registered again, as their node did not get the first answer."""
+        """Remove the duplicates of workers that registered twice because an answer was lost."""
         workers = self._live_state.workers.values()
         names = {one.name for one in workers if one.node is not None}
-        before = self._duplicates  # a new worker needs a moment to sign on
+        # A duplicate must be seen at two checks, since a new worker needs a moment to sign on.
+        before = self._duplicates
         self._duplicates = {
             one.id for one in workers if one.status is WorkerStatus.NEW and one.name in names
         }
@@ -186,7 +205,7 @@ class Machines(ManagerPart):
             await self._proposer.propose(decisions.RemoveWorker(worker=worker))
 
     async def _name_successors(self) -> None:
-        """Let a machine with a removed one's data folder take over its jobs and deliveries."""
+        """Let a machine with a removed machine's data folder take over its jobs and deliveries."""
         copies = {one.copied_from: one.id for one in self._copies()}
         for one in self._nodes():
             copies.pop(one.id, None)
@@ -205,7 +224,7 @@ class Machines(ManagerPart):
         return [one for one in members if one.copied_from is not None]
 
     async def _hand_over(self, old_node: NodeId, new_node: NodeId) -> None:
-        """Give the worker of a new machine the tags and the schedule of the old one."""
+        """Copy the tags and the sleep schedule of an old machine's worker to its successor."""
         before, now = self._workers_of(old_node), self._workers_of(new_node)
         if not (before and now):
             return

@@ -1,7 +1,7 @@
 """Notice which machines have gone, and remember when workers slept or were away.
 
-The manager looks and tells the members, so that all nodes say the same. A member looks itself while
-the manager is gone, or is too old to tell it.
+The manager decides who is absent and tells the members, so that all nodes say the same. A member
+decides for itself while the manager is gone, or is too old to tell it.
 """
 
 from __future__ import annotations
@@ -24,14 +24,19 @@ from flamenco_p2p.rules.workers.presence import AWAY_STATUSES, absence_of
 from flamenco_p2p.system.background import FailureLog
 
 LOOK_INTERVAL_S: Final = 1.0
-_LONG_AGO_MS: Final = 1  # before any attempt's start, so that none of its time counts
+# This instant precedes every attempt's start, so that none of the attempt's time counts as work.
+_LONG_AGO_MS: Final = 1
 
-MAX_ENTRIES: Final = 400  # in the history of each worker
-AWAY: Final = frozenset({WorkerStatus.OFFLINE, WorkerStatus.ERROR})  # in the history, unlike NEW
+MAX_ENTRIES: Final = 400  # The history of each worker keeps this many changes of status.
+# The history shows these statuses as absences. A worker that is only NEW is not absent.
+AWAY: Final = frozenset({WorkerStatus.OFFLINE, WorkerStatus.ERROR})
 
 
 class PresenceWatch(ManagerPart):
-    """Runs on every node; only this part changes `LiveState.absent`."""
+    """Notices which workers are absent.
+
+    It runs on every node, and alone sets `LiveState.absent`.
+    """
 
     _is_told = False
 
@@ -41,7 +46,8 @@ class PresenceWatch(ManagerPart):
             began_s = clock.steady_s()
             await clock.aligned_sleep(LOOK_INTERVAL_S)
             if clock.steady_s() - began_s > 2 * LOOK_INTERVAL_S:
-                continue  # this process stood still, and has not read the others' messages yet
+                # This process has stood still, and has not read the other nodes' messages yet.
+                continue
             with failures:
                 self.look(clock.now_ms())
 
@@ -55,7 +61,9 @@ class PresenceWatch(ManagerPart):
         if self._is_told and has_manager and not self.is_managing:
             return
         contacts: dict[NodeId | None, Contact] = {one.id: one.contact for one in nodes}
-        contacts |= dict.fromkeys(state.turned_off, Contact.SILENT)  # no task in their last seconds
+        # A machine that is turning itself off counts as silent, so that it gets no task in its last
+        # seconds.
+        contacts |= dict.fromkeys(state.turned_off, Contact.SILENT)
         unlisted = None if self.is_managing else Contact.UNKNOWN
         found = {
             id_: absence_of(
@@ -69,13 +77,13 @@ class PresenceWatch(ManagerPart):
         self._show({id_: absence for id_, absence in found.items() if absence is not None})
 
     def receive(self, absent: Mapping[WorkerId, Absence] | None) -> None:
-        """Take over what the manager has found; None: its version does not tell."""
+        """Take over the manager's list of absent workers; None if it is too old to send one."""
         self._is_told = absent is not None
         if absent is not None:
             self._show(absent)
 
     def on_event(self, event: events.WorkerChanged) -> None:
-        """Count a worker that signs on as present at once."""
+        """Count a worker as present as soon as it signs on."""
         state, worker = self._live_state, event.worker
         if worker.status is WorkerStatus.STARTING:
             state.absent = {id_: one for id_, one in state.absent.items() if id_ != worker.id}
@@ -110,7 +118,7 @@ class StatusEntry(NamedTuple):
 
 
 class WorkerHistory:
-    """The statuses and the newest picture of each worker since this node started; for display."""
+    """Remembers each worker's newest picture and its statuses since this node started."""
 
     def __init__(self, live_state: LiveState) -> None:
         self._live_state = live_state
@@ -154,29 +162,32 @@ class WorkerHistory:
     def _note_picture(self, event: events.ThumbnailStored) -> None:
         by_task = (id_ for id_, last in self._last_tasks.items() if last == event.key)
         worker = event.worker or next(by_task, None)
-        # Copies from another part of the farm come late; its clock may be ahead, though.
+        # An older picture, copied late from another part of the farm, does not replace a newer one.
+        # But a picture dated in the future is replaced, as its clock was ahead.
         if worker and not event.at_ms < self.pictures.get(worker, event).at_ms <= clock.now_ms():
             self.pictures[worker] = event
 
     def _note_lease(self, event: events.TaskLeaseChanged) -> None:
-        """A worker's last task is kept after its end, as pictures may come late."""
+        """Remember a worker's last task even after its end, as its pictures may arrive late."""
         if event.attempt:
             others = (id_ for id_, last in self._last_tasks.items() if last == event.task)
             for id_ in list(others):
                 del self._last_tasks[id_]
             self._last_tasks[event.worker] = event.task
-        elif event.worker in self._live_state.absent:  # a second attempt has ended it
+        # The worker is absent, so late pictures of this task come from a second attempt.
+        elif event.worker in self._live_state.absent:
             self._last_tasks.pop(event.worker, None)
 
     def _add_entry(self, worker: WorkerId, status: WorkerStatus) -> None:
         if worker in self._live_state.absent and status not in AWAY:
-            status = WorkerStatus.ERROR  # as it will be stored after the timeout
+            # The stored status will say the same once the timeout has passed.
+            status = WorkerStatus.ERROR
         entries = self._entries.setdefault(worker, deque(maxlen=MAX_ENTRIES))
         if not entries or entries[-1].status is not status:
             entries.append(StatusEntry(clock.now_ms(), status))
 
     def absences(self, since_ms: int, now_ms: int) -> list[InactivePeriod]:
-        """Return when workers slept or were away in this time."""
+        """Return the periods between the two instants in which workers slept or were away."""
         periods = []
         for worker, entries in self._entries.items():
             ends = [*[entry.since_ms for entry in entries][1:], now_ms]

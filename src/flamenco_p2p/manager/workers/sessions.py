@@ -27,7 +27,11 @@ TIMEOUT_EXEMPT_STATUSES = frozenset({WorkerStatus.ERROR, WorkerStatus.OFFLINE, W
 
 
 def secret_digest(worker: WorkerId, secret: str) -> bytes:
-    """A fast salted hash is enough for 32 random bytes, and every request needs it."""
+    """Return the hash that is stored instead of a worker's password.
+
+    A fast salted hash is enough for a password of 32 random bytes, and every request must compute
+    it.
+    """
     return hashlib.sha256(worker + secret.encode("utf-8", "surrogateescape")).digest()
 
 
@@ -38,7 +42,7 @@ class WorkerSessions(ManagerPart):
         self.imported = ImportedWorkers(context)
 
     async def fail_silent_workers(self, now_ms: int) -> None:
-        """Take their tasks from workers that have not reported for too long."""
+        """Mark workers that have not reported for too long as failed, and take their tasks back."""
         if not (timeout_ms := self._settings.now.worker_timeout_ms):
             return
         for worker in list(self._live_state.workers.values()):
@@ -55,19 +59,26 @@ class WorkerSessions(ManagerPart):
                 decisions.SetWorkerStatus(
                     worker=worker.id,
                     status=WorkerStatus.ERROR,
-                    notice=Notice(causes.STOPPED_REPORTING),  # shown with the task that it loses
+                    # This notice is shown with the task that the worker loses.
+                    notice=Notice(causes.STOPPED_REPORTING),
                     heard_ms=self._last_heard(worker, now_ms - silent_ms),
                 )
             )
-            # Members of version 0.1.0 have dropped the status that was requested of the worker.
+            # Members of version 0.1.0 drop a pending status request with this decision, so it is
+            # repeated.
             requested, after = worker.requested, self._live_state.workers.get(worker.id)
             if requested and not is_shutting_down(worker) and after and not after.requested:
                 await self._sleep_scheduler.request_status(worker.id, requested)
 
     def _last_heard(self, worker: Worker, reported_ms: int) -> int:
-        """Return until when a silent worker was there: a node is missed within seconds."""
+        """Return the last instant at which a silent worker was known to be there.
+
+        For a node's worker this may be later than its last report, as a node's loss is noticed
+        within seconds.
+        """
         noticed_ms = self._live_state.absent_since_ms.get(worker.id, 0) if worker.node else 0
-        if noticed_ms and worker.id in self._live_state.unheard:  # it has not reported at all
+        # This node has never had a report from the worker, so `reported_ms` means nothing.
+        if noticed_ms and worker.id in self._live_state.unheard:
             return noticed_ms
         return max(reported_ms, noticed_ms)
 
@@ -93,7 +104,10 @@ class WorkerSessions(ManagerPart):
         task_types: tuple[str, ...],
         request: RequestId,
     ) -> Worker:
-        """Register a worker. Its id is that of the request, so a repeated one adds no second."""
+        """Register a worker.
+
+        It gets the request's id, so a repeated request adds no second worker.
+        """
         worker = WorkerId(request)
         await self._proposer.propose(
             decisions.RegisterWorker(
@@ -108,7 +122,8 @@ class WorkerSessions(ManagerPart):
     async def sign_on(self, decision: decisions.SignOnWorker, request: RequestId) -> WorkerStatus:
         """Sign a worker on; return the status that it must take.
 
-        Raises `NotAllowed` if its folder was copied from a machine that is in the farm, too.
+        Raises `NotAllowed` if the worker's data folder was copied from a machine that is online,
+        too.
         """
         worker, node = decision.worker, decision.node
         before = self._live_state.worker(worker).node
@@ -155,7 +170,10 @@ class WorkerSessions(ManagerPart):
     async def wait_for_requested_status(
         self, worker: WorkerId, wait_s: float
     ) -> StatusRequest | None:
-        """Only sleeping workers ask for it; the others get it when they ask for a task."""
+        """Wait up to `wait_s` seconds for a request that a worker changes its status.
+
+        Only sleeping workers call this; awake workers get such requests when they ask for a task.
+        """
         self._live_state.mark_seen(worker, clock.now_ms())
         deadline = clock.steady_s() + wait_s
         with self._wake_ups.subscribe((worker,)) as waiter:
@@ -164,7 +182,8 @@ class WorkerSessions(ManagerPart):
                 if known.requested is not None:
                     return known.requested
                 if known.status is WorkerStatus.ERROR:
-                    # It was marked as silent, but it is here; nothing else would ever wake it.
+                    # The worker was given up as silent, but is here. Nothing would ever wake it
+                    # unless it counts as asleep again.
                     await self._proposer.propose(
                         decisions.SetWorkerStatus(worker=worker, status=WorkerStatus.ASLEEP)
                     )
@@ -184,7 +203,11 @@ class WorkerAdministration(ManagerPart):
     async def request_status(
         self, worker_id: WorkerId, wanted: StatusRequest, request: RequestId
     ) -> None:
-        """Raises `Unknown`, `Outdated` if it cannot restart, `Unfitting` for an invalid status."""
+        """Ask a worker to wake, sleep, shut down or restart.
+
+        Raises `Unknown`, `Unfitting` for an invalid status, and `Outdated` if the worker cannot
+        restart.
+        """
         worker = self.worker(worker_id)
         if not can_be_requested(worker.status, wanted.status):
             raise Unfitting(
@@ -196,7 +219,8 @@ class WorkerAdministration(ManagerPart):
         )
         try:
             await self._proposer.propose(decision, request=request)
-        except Unfitting as error:  # it cannot restart; Flamenco answers that with status 412
+        # The worker cannot restart. Flamenco answers that with the status 412, as `Outdated` does.
+        except Unfitting as error:
             raise Outdated(error.problem, remedy=error.remedy) from None
 
     async def set_tags(
@@ -210,16 +234,17 @@ class WorkerAdministration(ManagerPart):
     async def set_schedule(
         self, worker_id: WorkerId, schedule: SleepSchedule, request: RequestId
     ) -> None:
-        """Set the sleep schedule of a worker. Raises `Unknown`, `Refused`.
+        """Set the sleep schedule of a worker. Raises `Unknown` and `Refused`.
 
-        Switching a schedule off wakes the worker that sleeps by it; nothing else would.
+        Switching a schedule off wakes a worker that sleeps by it, since nothing else would.
         """
         worker = self.worker(worker_id)
         await self._sleep_scheduler.find_zone(schedule.time_zone)
         if not schedule.is_active and await self._sleep_scheduler.is_kept_asleep(
             worker, clock.now_ms()
         ):
-            # First, so that a retry still finds the schedule active.
+            # The worker is woken before the schedule is stored, so that a retry still finds the old
+            # schedule active.
             wake = decisions.RequestWorkerStatus(
                 worker=worker_id, status=WorkerStatus.AWAKE, is_lazy=False
             )
@@ -235,7 +260,7 @@ class WorkerAdministration(ManagerPart):
         return tag
 
     async def create_tag(self, tag: Tag, request: RequestId) -> None:
-        """Raises `Conflict` if another tag has its name or id."""
+        """Create a worker tag. Raises `Conflict` if another tag has its name or id."""
         if self._live_state.tags.get(tag.id, tag) != tag:
             raise Conflict(
                 "There is another tag with this id.", remedy="Leave the id out to get a new one."
@@ -245,7 +270,10 @@ class WorkerAdministration(ManagerPart):
     async def update_tag(
         self, tag_id: TagId, name: str, description: str | None, request: RequestId
     ) -> None:
-        """None keeps the description. Raises `Unknown`, and `Conflict` if the name is taken."""
+        """Rename a tag and change its description; None keeps the description.
+
+        Raises `Unknown`, and `Conflict` if the name is taken.
+        """
         known = self.tag(tag_id)
         new_description = known.description if description is None else description
         await self._save_tag(Tag(id=tag_id, name=name, description=new_description), request)

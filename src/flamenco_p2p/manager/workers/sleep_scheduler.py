@@ -1,8 +1,9 @@
 """Let workers sleep and wake by their schedules, and wake machines for waiting tasks.
 
-A schedule requests a status at its boundaries, and when it is set. Later requests, by people or by
-the schedule, hold until the next boundary. Both times are stored in the worker's row
-(`requested_ms`, `sleep_set_ms`), so that a new manager neither repeats nor forgets a request.
+A schedule requests a status when it is set, and at each *boundary* between sleep and work. A later
+request, such as a person's, holds until the next boundary. The worker's row stores when the last
+request was made and when the schedule was set (`requested_ms`, `sleep_set_ms`). So a new manager
+neither repeats nor forgets a request.
 """
 
 from __future__ import annotations
@@ -43,11 +44,15 @@ A_WEEK_MS: Final = 7 * 24 * 3_600_000
 MAX_NIGHT: Final = timedelta(hours=22)
 SHUTDOWN_STATUSES: Final = frozenset({WorkerStatus.OFFLINE, WorkerStatus.RESTART})
 
-MAX_JOBS: Final = 20  # the others wait for these
+# Machines are woken only for the first jobs of the queue, as later jobs must wait anyway.
+MAX_JOBS: Final = 20
 
 
 class SleepScheduler(ManagerPart):
-    """Requests what schedules want, every second and when a worker signs on, reports or leaves."""
+    """Asks workers to sleep or wake by their schedules.
+
+    It looks every second, and when a worker signs on, reports or leaves.
+    """
 
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
@@ -55,17 +60,20 @@ class SleepScheduler(ManagerPart):
         self._periods: dict[WorkerId, tuple[SleepSchedule, rules.SchedulePeriod]] = {}
 
     async def scheduled_status(self, worker: Worker, now_ms: int) -> WorkerStatus:
-        """Return the status of a worker by its schedule, if people request nothing else."""
+        """Return the status that a worker's schedule wants now, ignoring people's requests."""
         period = await self._current_period(worker, now_ms)
         return WorkerStatus.AWAKE if period is None else period.status
 
     async def is_kept_asleep(self, worker: Worker, now_ms: int) -> bool:
-        """Return whether a worker sleeps, or is asked to, while its schedule wants that."""
+        """Return whether a worker sleeps, or is asked to, while its schedule wants it asleep."""
         status = worker.status if worker.requested is None else worker.requested.status
         return status is await self.scheduled_status(worker, now_ms) is WorkerStatus.ASLEEP
 
     async def missed_request(self, worker: Worker, now_ms: int) -> StatusRequest | None:
-        """Return what the schedule wants and has not requested since its last boundary."""
+        """Return the status that a worker's schedule must still request; None if nothing is due.
+
+        Any request since the schedule's last change between sleep and work takes precedence.
+        """
         period = await self._current_period(worker, now_ms)
         if period is None or worker.sleep is None:
             return None
@@ -90,19 +98,23 @@ class SleepScheduler(ManagerPart):
     async def apply_schedule(self, worker_id: WorkerId, now_ms: int) -> None:
         worker = self._live_state.workers.get(worker_id)
         if worker is None or worker.status is WorkerStatus.ERROR or is_shutting_down(worker):
-            return  # it gets the request when it is back
+            return  # The worker gets the schedule's request when it is back.
         missed = await self.missed_request(worker, now_ms)
         if missed is None or (worker.requested is not None and worker.status is missed.status):
-            return  # it may be taking another request now: repeated when it reports
-        with requested_by(None):  # the journal would name whoever has changed the schedule
+            # The worker may be carrying out another request, so the schedule's request waits for
+            # its report.
+            return
+        # Otherwise the journal would name the person who has changed the schedule.
+        with requested_by(None):
             await self.request_status(worker.id, missed)
 
     async def repeat_missed_request(
         self, worker_id: WorkerId, wanted: StatusRequest | None
     ) -> None:
-        """Request what the schedule had missed before a worker reported or signed off.
+        """Make the schedule's request that was still due when a worker reported or signed off.
 
-        The report marks an earlier request as fulfilled now, which would hide the boundary.
+        The report dates an earlier request to the present, so the schedule's request would no
+        longer seem due.
         """
         worker = self._live_state.workers.get(worker_id)
         if wanted and worker and worker.status != wanted.status and not is_shutting_down(worker):
@@ -114,7 +126,7 @@ class SleepScheduler(ManagerPart):
         )
 
     async def wake_times(self, workers: Iterable[Worker], now_ms: int) -> dict[WorkerId, int]:
-        """Return when workers wake that sleep by their schedules."""
+        """Return when each of the workers that sleep by their schedules will wake."""
         times = {}
         for worker in workers:
             if worker.status is not WorkerStatus.ASLEEP:
@@ -123,7 +135,8 @@ class SleepScheduler(ManagerPart):
             if period is None or period.status is not WorkerStatus.ASLEEP:
                 continue
             end_ms = _to_ms(period.until)
-            if period.until - period.since > MAX_NIGHT:  # the next night may follow directly
+            # A sleep of a whole day may be followed directly by the next day's sleep.
+            if period.until - period.since > MAX_NIGHT:
                 end_ms = (await self.planned_sleep([worker], now_ms, now_ms + A_WEEK_MS))[0].end_ms
             if end_ms < now_ms + A_WEEK_MS:
                 times[worker.id] = end_ms
@@ -140,7 +153,8 @@ class SleepScheduler(ManagerPart):
                 if period.status is WorkerStatus.ASLEEP:
                     night = InactivePeriod(worker.id, begin_ms, end_ms, asleep=True)
                     if nights and (nights[-1].worker, nights[-1].end_ms) == (worker.id, begin_ms):
-                        night = nights.pop()._replace(end_ms=end_ms)  # extends the previous night
+                        # This period continues the previous one, so the two are joined.
+                        night = nights.pop()._replace(end_ms=end_ms)
                     nights.append(night)
                 begin_ms = end_ms
                 zone = await self._zone(worker.sleep.time_zone)
@@ -148,7 +162,10 @@ class SleepScheduler(ManagerPart):
         return nights
 
     async def preview(self, schedule: SleepSchedule, now_ms: int) -> tuple[str, str]:
-        """Return texts: what a schedule means, and what it wants now. Raises `Refused`."""
+        """Return two texts for people: what a schedule means, and what it wants now.
+
+        Raises `Refused` for an unknown time zone.
+        """
         zone = await self.find_zone(schedule.time_zone)
         return rules.describe_schedule(schedule), rules.describe_current_period(
             schedule, zone, clock.utc_datetime(now_ms)
@@ -173,7 +190,10 @@ class SleepScheduler(ManagerPart):
             return clock.LOCAL_ZONE
 
     async def find_zone(self, name: str) -> tzinfo:
-        """Return a time zone; it is read from disk once. Raises `Refused` if there is none."""
+        """Return a time zone by name, reading it from disk only once.
+
+        Raises `Refused` if unknown.
+        """
         if not name:
             return clock.LOCAL_ZONE
         if name not in self._zones:
@@ -191,9 +211,9 @@ def _to_ms(instant: datetime) -> int:
 
 @dataclass(eq=False)
 class MachineWaker(ManagerPart):
-    """Wakes sleeping machines for tasks that no machine takes.
+    """Wakes sleeping machines over the network for tasks that no awake machine takes.
 
-    All members send the call, since only those on a machine's network can reach it.
+    All members send the wake-up call, since only members on a machine's own network can reach it.
     """
 
     _workers: CapableWorkers
@@ -201,7 +221,8 @@ class MachineWaker(ManagerPart):
     _fair_queue: FairQueue
     _cards_of: Callable[[NodeId], tuple[NetworkCard, ...]]
     _call: Callable[[tuple[NetworkCard, ...]], None]
-    _reasons: dict[WorkerId, str] = field(default_factory=dict)  # from before their sleep
+    # This keeps each sleeping worker's earlier reason for being unavailable, to restore it later.
+    _reasons: dict[WorkerId, str] = field(default_factory=dict)
     _calls: dict[WorkerId, rules.WakeCalls] = field(default_factory=dict)
 
     async def check(self, now_s: float) -> None:
@@ -228,24 +249,28 @@ class MachineWaker(ManagerPart):
                 log.info("waking the machine of %s", asleep[worker_id].name)
                 self._call(self._cards(asleep[worker_id]))
                 self._calls[worker_id] = structs.replace(calls, sent=calls.sent + 1, sent_s=now_s)
-                if (node := asleep[worker_id].node) is not None:  # so that it goes back to sleep
+                # The call is recorded, so that the machine knows that it may go back to sleep
+                # afterwards.
+                if (node := asleep[worker_id].node) is not None:
                     key, now = WAKE_CALL_PREFIX + node.hex(), str(clock.now_ms())
                     await self._proposer.propose(ChangeSettings(values={key: now}))
 
     def _show_sleep(self, asleep: Collection[WorkerId]) -> None:
-        """Let everybody see which machines sleep, and for these no longer what they said before."""
+        """Show which machines sleep and can be woken, in place of their last reported reasons."""
         for worker_id in [one for one in self._reasons if one not in asleep]:
             before = self._reasons.pop(worker_id)
-            if self._live_state.availability_of(worker_id).is_asleep:  # else it has said more since
+            # If the worker no longer shows as asleep, it has reported since, and that report stays.
+            if self._live_state.availability_of(worker_id).is_asleep:
                 self._workers.use.set_reason(worker_id, before)
         for worker_id in asleep:
             present = self._live_state.availability_of(worker_id)
-            if worker_id not in self._reasons or not present.is_asleep:  # another manager's words
+            # The shown reason may come from another manager, or from a newer report.
+            if worker_id not in self._reasons or not present.is_asleep:
                 self._reasons[worker_id] = present.reason
                 self._workers.use.set_reason(worker_id, WAKES_WHEN_NEEDED, is_asleep=True)
 
     async def _ready_work(self, job: Job, workers: Iterable[Worker]) -> rules.ReadyWork:
-        """Return how many tasks of a job wait, and which of these workers can do some."""
+        """Return how many tasks of a job are waiting, and which of these workers could run some."""
         types = {*await self._history.ready_types(job.id)}
         blocked = {*await self._reads.blocked_workers(job.id)}
         able = frozenset(

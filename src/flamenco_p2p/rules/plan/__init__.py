@@ -1,7 +1,9 @@
-"""Which Blender renders which task of a job. This only saves time: frames are right in any order.
+"""Plan which Blender renders which task of a job.
+
+The plan only saves time: the frames are right in any order.
 
 - `choice` decides. Start there.
-- `runs` holds the waiting tasks: a run for each Blender, and the pool.
-- `pace` is what tasks cost a Blender.
-- `takeover` lets a Blender without work take the far end of another's run.
+- `runs` holds the waiting tasks: a *run* of reserved tasks for each Blender, and a common pool.
+- `pace` estimates how long a Blender takes for tasks, and for jumps between them.
+- `takeover` lets a Blender without work take the last tasks of another's run.
 """

@@ -10,22 +10,29 @@ from flamenco_p2p.rules.plan.takeover import far_end_for
 
 
 class Wishes(NamedTuple):
-    """What counts more than costs. Priorities are part of each task's position.
+    """The preferences that outrank costs when a job's next task is chosen.
 
-    Tasks that wait for a gate or for approval are not among the waiting ones.
+    Priorities are not listed here, as they are part of each task's position. Neither are tasks that
+    wait for another job or for approval: the plan does not get them until they may start.
     """
 
-    tests: Sequence[Position] = ()  # the job only pauses after them
-    # While no task has succeeded: failed ones, of which one must fail again to blame the scene.
+    # Test frames go first, because the job can pause for approval only after them.
+    tests: Sequence[Position] = ()
+    # These are the numbers of failed tasks while no task has succeeded; otherwise None. One of them
+    # must fail again before the farm blames the scene.
     doubted: Collection[int] | None = None
 
 
 def choose(runs: Runs, blender: BlenderId, wishes: Wishes, now_s: float) -> Choice | None:
-    """Return the first of these that there is. None: the others end before it could help."""
+    """Return the task that a Blender should render next.
+
+    Returns None if there is no task for it, or if the other Blenders would finish before it could
+    help them.
+    """
     own = runs.by_blender[blender]
     return (
         _test_frame(runs, own, wishes.tests)
-        or _first_of(own.reused, own.reused, own)  # its pictures and raw passes
+        or _first_of(own.reused, own.reused, own)  # The Blender need not render these tasks.
         or _proof_of_doubt(runs.pool, own, wishes.doubted)
         or _next_to_render(runs, own, own.last)
         or far_end_for(runs, blender, now_s)
@@ -33,7 +40,10 @@ def choose(runs: Runs, blender: BlenderId, wishes: Wishes, now_s: float) -> Choi
 
 
 def choose_following(runs: Runs, blender: BlenderId, after: int) -> Choice | None:
-    """Return the task that a Blender gets next anyway, if it can join a batch after another one."""
+    """Return the task that can follow the task number `after` in a Blender's batch.
+
+    Only a task that the Blender would get next anyway can join the batch.
+    """
     own = runs.by_blender[blender]
     choice = _first_of(own.reused, own.reused, own) or _next_to_render(runs, own, after)
     if choice is None or choice.task[1] <= after:
@@ -50,7 +60,11 @@ def _test_frame(runs: Runs, own: Run, tests: Sequence[Position]) -> Choice | Non
 
 
 def _proof_of_doubt(pool: Tasks, own: Run, doubted: Collection[int] | None) -> Choice | None:
-    """Return a doubted task, or else the last: early frames may fail for reasons of their own."""
+    """Return the task that best shows whether a job that has only failed so far is broken.
+
+    This is the first task if that has failed before. Otherwise it is the job's last task, because
+    early frames may fail for reasons of their own.
+    """
     if doubted is None or (choice := _first_of(pool, pool, own)) is None:
         return None
     if choice.task[1] not in doubted:
@@ -59,7 +73,10 @@ def _proof_of_doubt(pool: Tasks, own: Run, doubted: Collection[int] | None) -> C
 
 
 def _next_to_render(runs: Runs, own: Run, last: int) -> Choice | None:
-    """Return the first task of its run or the pool. If going back is costly, those ahead lead."""
+    """Return the first task among a Blender's own tasks and the job's unowned ones.
+
+    If going back to an earlier frame is costly, tasks after the task number `last` come first.
+    """
     if not runs.is_going_back_costly(own):
         last = 0
 

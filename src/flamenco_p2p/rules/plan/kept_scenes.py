@@ -1,7 +1,7 @@
-"""Decide for which tasks Cycles may keep the scene, and word what that has saved.
+"""Decide for which tasks Cycles may keep its prepared scene, and tell people the time saved.
 
-The plan tells a Blender how many frames it can expect. Only the Blender knows whether its scene is
-safe, and what preparing it costs (`in_blender/kept_scene`).
+The plan tells a Blender how many frames it can expect. Only the Blender knows whether keeping its
+scene is safe, and what preparing the scene costs (`in_blender/kept_scene`).
 """
 
 from __future__ import annotations
@@ -18,9 +18,10 @@ from flamenco_p2p.rules.frames.holds import JOB_TYPES, first_epoch
 
 
 def scene_order(job: Job, epochs: Iterable[int], blenders: int) -> SceneOrder | None:
-    """Return the order for tasks of these epochs; None if they are rendered as Blender does.
+    """Return the permission to keep the prepared scene between frames; None if there is none.
 
-    `blenders`: how many work on the job. A frame that is rendered again gets a new scene.
+    `epochs` are those of the assigned tasks: a frame that is rendered again gets a fresh scene.
+    `blenders` is the number of Blenders that work on the job.
     """
     is_chosen = any(name.endswith("use_persistent_data") for name in job.spec.overrides)
     if is_chosen or job.spec.type not in JOB_TYPES or job.hold_finding is HoldFinding.DIFFERS:

@@ -1,4 +1,4 @@
-"""What the tasks of one job cost one Blender."""
+"""Estimate how long one Blender takes for the tasks of one job, and for jumps between them."""
 
 from __future__ import annotations
 
@@ -8,26 +8,34 @@ from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.job_reports import BlenderCosts
 
 NOTICEABLE_S: Final = 1.0
-"""For a smaller gain, no frame leaves its order or its Blender."""
+"""No frame leaves its order or its Blender to gain fewer seconds than this."""
 
-_COSTLY_SHARE: Final = 0.03  # of a task's time
+_COSTLY_SHARE: Final = 0.03  # A jump is costly if it takes this share of a task's time.
 _NOISE_S: Final = 0.01
 
 
 class Pace(NamedTuple):
-    """Seconds. Tasks are named by their numbers, which follow their frames."""
+    """The seconds that one Blender needs for a job's tasks, and for jumps between them.
+
+    The methods name tasks by their numbers, which ascend with their frames.
+    """
 
     task_s: float
-    reused_s: float = 0.0  # a copy, or a task that is finished from raw passes
-    left_out_s: float = 0.0  # each task that it skips, as a simulation needs its frames
-    restart_s: float = 0.0  # any jump forward
-    back_s: float = 0.0  # any jump back
-    opening_s: float = 0.0  # the file
-    starting_s: float = 0.0  # what the first task takes in addition
-    first_task_s: float = 0.0  # with that addition; it only compares machines
+    reused_s: float = 0.0  # This is the time of a task that is copied, or finished from raw passes.
+    # Each skipped task costs this time, because a simulation must evaluate its frames.
+    left_out_s: float = 0.0
+    restart_s: float = 0.0  # Every jump forward costs this time once.
+    back_s: float = 0.0  # Every jump back costs this time once.
+    opening_s: float = 0.0  # This is the time to open the .blend.
+    starting_s: float = 0.0  # The first task takes this much longer than later ones.
+    # The whole time of the first task is used to compare machines, and until `task_s` is known.
+    first_task_s: float = 0.0
 
     def seconds_to(self, task: int, last: int) -> float:
-        """Return how long it takes until a task can begin after another one; 0 is none."""
+        """Return the seconds that the Blender needs to get from the task `last` to `task`.
+
+        `last` is 0 if the Blender has not rendered any task yet.
+        """
         if last and last < task:
             left_out = task - last - 1
             return left_out and self.restart_s + left_out * self.left_out_s
@@ -36,7 +44,7 @@ class Pace(NamedTuple):
         return jump_s + (task - 1) * self.left_out_s
 
     def completed_by(self, other: Pace) -> Pace:
-        """Return the pace with another Blender's costs in place of those that it has not met."""
+        """Return this pace with its unknown costs filled in from another Blender's pace."""
         is_comparable = self.first_task_s and other.first_task_s
         slowness = self.first_task_s / other.first_task_s if is_comparable else 1.0
         return Pace(
@@ -51,7 +59,10 @@ class Pace(NamedTuple):
         )
 
     def usable(self) -> Pace | None:
-        """Return a pace that has a time for tasks, if only that of the first one."""
+        """Return this pace with a time for tasks; None if no task has been timed.
+
+        The time of the first task stands in until a later task has been timed.
+        """
         task_s = self.task_s or self.first_task_s
         return self._replace(task_s=task_s) if task_s else None
 
@@ -65,9 +76,10 @@ UNKNOWN_PACE: Final = Pace(0.0)
 
 
 def measured_pace(known: Pace, costs: BlenderCosts, times: TaskTimes, *, frames: int) -> Pace:
-    """Return a Blender's pace after a task of some `frames`; costs that it has not met are 0.
+    """Return a Blender's pace, updated with its report on a task of `frames` frames.
 
-    Until it has had a steady frame, a task counts as it was timed.
+    Costs that are still unknown are 0. Until the Blender reports its usual time for a frame, the
+    time that was measured for the whole task counts.
     """
     timed_s = times.rendering and times.rendering + times.saving
     is_first = not known.first_task_s

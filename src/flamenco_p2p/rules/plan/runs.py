@@ -1,5 +1,6 @@
-"""The waiting tasks of a job: those that cost one Blender less are its *run*, the rest the *pool*.
+"""Keep the waiting tasks of a job, sorted by which Blender should get them.
 
+The tasks that cost one Blender less than the others are its *run*. All other tasks are the *pool*.
 Holds, raw passes and frames in a row differ only in why a task costs less.
 """
 
@@ -17,14 +18,15 @@ from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.rules.plan.pace import NOTICEABLE_S, UNKNOWN_PACE, Pace, measured_pace
 
-PATIENCE_S: Final = 3.0  # for a Blender that has a run, but takes no task of it
-_FEW: Final = 50  # tasks, which are quicker to remove one by one
+# A Blender loses its reserved tasks if it takes none of them for this long.
+PATIENCE_S: Final = 3.0
+_FEW: Final = 50
 
-Position = tuple[int, int]  # of a task in the queue: (-priority, number)
+Position = tuple[int, int]  # A task's position in the queue is (-priority, number).
 
 
 class BlenderId(NamedTuple):
-    """A worker's first Blender, or those that render beside it."""
+    """Names a worker's first Blender or, with `is_beside`, all its further Blenders together."""
 
     worker: WorkerId
     is_beside: bool = False
@@ -33,14 +35,16 @@ class BlenderId(NamedTuple):
 class Reason(Enum):
     """Why a task belongs to one Blender."""
 
-    HOLD = auto()  # it has the picture
-    RAW_PASSES = auto()  # its machine has them
-    CHECK = auto()  # it has made the earlier picture, and another device would add its own noise
-    ROW = auto()  # the task follows its last one
+    HOLD = auto()  # The Blender has rendered the picture that the task only copies.
+    # The Blender's machine has the raw passes from which the frame can be finished.
+    RAW_PASSES = auto()
+    # The task checks a picture that this Blender has made; another device would differ in noise.
+    CHECK = auto()
+    ROW = auto()  # The task follows the Blender's last task, so no frame must be skipped.
 
 
 class Tasks:
-    """Tasks in the order of the queue, or of their numbers."""
+    """A sorted set of tasks, in the order of the queue or, with `by_number`, of their numbers."""
 
     def __init__(self, *, by_number: bool = False) -> None:
         self._key: Callable[[Position], tuple[int, int]] = (
@@ -59,11 +63,11 @@ class Tasks:
         return self.ordered[at : at + 1] == [task]
 
     def index(self, task: Position) -> int:
-        """Return where a task is, or would be."""
+        """Return the index that a task has in the sorted list, or would get if it were added."""
         return bisect_left(self.ordered, self._key(task), key=self._key)
 
     def count_in_row(self, task: Position) -> int:
-        """Return how many tasks follow each other without a gap, from this one on."""
+        """Return how many tasks with consecutive numbers there are, beginning with `task`."""
         at, (priority, no) = self.index(task), task
 
         def is_after_gap(count: int) -> bool:
@@ -80,14 +84,14 @@ class Tasks:
                 insort(self.ordered, task, key=self._key)
 
     def cut(self, first: Position, count: int = 1) -> list[Position]:
-        """Take out some tasks, from one on."""
+        """Remove and return `count` tasks, beginning with `first`."""
         at = self.index(first)
         taken = self.ordered[at : at + count]
         del self.ordered[at : at + count]
         return taken
 
     def take_out(self, tasks: Collection[Position]) -> list[Position]:
-        """Take out those of some tasks that are here."""
+        """Remove the given tasks, and return those that were present."""
         if len(tasks) <= _FEW:
             return [self.cut(task)[0] for task in tasks if task in self]
         wanted = {*tasks}
@@ -97,24 +101,28 @@ class Tasks:
 
 
 class _Given(NamedTuple):
-    seconds: float  # as expected
+    seconds: float
     is_rendered: bool
 
 
 @dataclass(eq=False)
 class Run:
-    """One Blender's waiting tasks, and where it is."""
+    """The waiting tasks that are reserved for one Blender, and that Blender's progress."""
 
-    seen_s: float  # when it last had a task, or asked without having a run
-    reused: Tasks = field(default_factory=lambda: Tasks(by_number=True))  # it need not render them
+    # This is when the Blender last had a task, or asked for work while its run was empty.
+    seen_s: float
+    # The Blender can copy these tasks or finish them from raw passes, instead of rendering them.
+    reused: Tasks = field(default_factory=lambda: Tasks(by_number=True))
     checks: Tasks = field(default_factory=Tasks)
     row: Tasks = field(default_factory=Tasks)
     pace: Pace = UNKNOWN_PACE
     is_present: bool = True
-    barred: Collection[int] = ()  # its worker has failed them, or cannot run them
-    given: dict[int, _Given] = field(default_factory=dict)  # its unfinished tasks, in their order
+    # The worker has failed the tasks with these numbers, or cannot run them.
+    barred: Collection[int] = ()
+    # These are the Blender's unfinished tasks by number, in the order in which it got them.
+    given: dict[int, _Given] = field(default_factory=dict)
     given_since_s: float = 0.0
-    finished: int = 0  # the last task that it has rendered
+    finished: int = 0  # This is the number of the last task that the Blender rendered.
 
     def __bool__(self) -> bool:
         return any(self.parts)
@@ -128,23 +136,30 @@ class Run:
 
     @property
     def last(self) -> int:
-        """The task at which its animation stands after the given ones; 0 if it has none."""
+        """The number of the last task that the Blender has rendered or will render; 0 if none."""
         rendered = (no for no in reversed(self.given) if self.given[no].is_rendered)
         return next(rendered, self.finished)
 
     def delay_s(self, now_s: float) -> float:
-        """Return how long the given tasks will still take: if they are late, as long again."""
+        """Return the seconds until the Blender has probably finished the tasks that it has now.
+
+        If the tasks are overdue, they are expected to take as long again as they are late.
+        """
         expected_s = sum(one.seconds for one in self.given.values())
         return abs(self.given_since_s + expected_s - now_s) if self.given else 0.0
 
 
 class Choice(NamedTuple):
-    """A task in `source`. `length`: with those after it, which become the Blender's run."""
+    """The task that was chosen for a Blender, and the set of tasks that it comes from.
+
+    With a `length` above 1, the following tasks of `source` are reserved for that Blender, too.
+    """
 
     task: Position
     source: Tasks
     length: int = 1
-    is_asked_for: bool = False  # people wait for this very task
+    # True if people wait for this very task, so that no other task may replace it.
+    is_asked_for: bool = False
 
 
 class _Owner(NamedTuple):
@@ -154,14 +169,18 @@ class _Owner(NamedTuple):
 
 
 class Runs:
-    """The waiting tasks of one type in one job. `are_turns_costly`: see `Pace`."""
+    """The waiting tasks of one type in one job: those reserved for each Blender, and the rest.
+
+    `are_turns_costly` says that Blenders lose time if they alternate frames; see `Pace`.
+    """
 
     def __init__(self) -> None:
         self.pool = Tasks()
         self.by_blender: dict[BlenderId, Run] = {}
         self.are_turns_costly = False
         self._newest_pace = UNKNOWN_PACE
-        self._owners: dict[int, _Owner] = {}  # also of tasks that are not waiting now
+        # A task keeps its owner even while the task is not waiting.
+        self._owners: dict[int, _Owner] = {}
         self._given_to: dict[int, Run] = {}
 
     def __len__(self) -> int:
@@ -170,7 +189,10 @@ class Runs:
         )
 
     def pace_of(self, run: Run) -> Pace | None:
-        """Return a Blender's pace, completed by the newest; None while no Blender has rendered."""
+        """Return a Blender's pace; None until some Blender has rendered a task.
+
+        Costs that this Blender has not measured are taken from the latest reports of any Blender.
+        """
         return run.pace.completed_by(self._newest_pace).usable()
 
     def is_going_back_costly(self, run: Run) -> bool:
@@ -184,7 +206,7 @@ class Runs:
     # --- tasks come and go
 
     def add(self, tasks: Iterable[Position]) -> None:
-        """Add waiting tasks, each to the run of its owner if that is there."""
+        """Add waiting tasks: each to its owner's run if that Blender is here, else to the pool."""
         places: dict[Tasks, list[Position]] = {}
         for task in tasks:
             self.end_attempt(task[1])
@@ -200,16 +222,17 @@ class Runs:
             place.add(some)
 
     def clear(self) -> None:
-        """Forget which tasks wait, but not their owners."""
+        """Forget which tasks are waiting, but remember which Blender owns each task."""
         for part in (self.pool, *(part for run in self.by_blender.values() for part in run.parts)):
             part.ordered.clear()
 
     def give(
         self, blender: BlenderId, choice: Choice, now_s: float, hold: Sequence[Position] = ()
     ) -> Position:
-        """Take out a chosen task, and return it, or the first one of its `hold`.
+        """Give a chosen task to a Blender, and return the task that it gets.
 
-        The frames of a batch must ascend, so a Blender enters a hold at its beginning.
+        `hold` lists the tasks that show the same picture. The Blender gets the first of these
+        instead of the chosen task, because the frames of a batch must ascend.
         """
         run, task = self.by_blender[blender], choice.task
         is_rendered = choice.source is not run.reused
@@ -248,7 +271,10 @@ class Runs:
     def own(
         self, blender: BlenderId, reason: Reason, tasks: Collection[Position], now_s: float
     ) -> list[Position]:
-        """Give a Blender tasks that have no owner yet; return those that were waiting."""
+        """Make a Blender the owner of the given tasks, except those that have an owner already.
+
+        Returns the newly owned tasks that are waiting now.
+        """
         run = self._run_of(blender, now_s)
         free = [task for task in tasks if task[1] not in self._owners]
         self._owners |= {task[1]: _Owner(blender, reason, task) for task in free}
@@ -256,7 +282,7 @@ class Runs:
         return waiting
 
     def keep(self, blender: BlenderId, tasks: Collection[Position], now_s: float) -> None:
-        """Leave a Blender what its batch has not reached, unless others can go back for it."""
+        """Reserve a batch's unfinished tasks for its Blender, if going back to them is costly."""
         if self.is_going_back_costly(self._run_of(blender, now_s)):
             self.own(blender, Reason.ROW, tasks, now_s)
 
@@ -264,7 +290,10 @@ class Runs:
         self._owners.pop(no, None)
 
     def forget(self, *reasons: Reason, worker: WorkerId | None = None) -> None:
-        """Return the tasks to the pool that are owned for some reasons, by one worker or by any."""
+        """Return the tasks that are owned for one of `reasons` to the pool.
+
+        With `worker`, only the tasks of that worker's Blenders are returned.
+        """
         for blender, run in self.by_blender.items():
             if worker in (None, blender.worker):
                 tasks = self._owned_by(blender, reasons)
@@ -279,7 +308,10 @@ class Runs:
     # --- Blenders come and go
 
     def meet(self, blender: BlenderId, now_s: float, barred: Collection[int]) -> None:
-        """Bring the runs up to date for a Blender that asks."""
+        """Bring the runs up to date when a Blender asks for work.
+
+        `barred` are the numbers of the tasks that this Blender must not get.
+        """
         run = self._run_of(blender, now_s)
         run.barred = barred
         if barred:
@@ -309,7 +341,7 @@ class Runs:
     def add_report(
         self, blender: BlenderId, costs: BlenderCosts, times: TaskTimes, frames: int, now_s: float
     ) -> None:
-        """Learn from a completed task of some `frames`."""
+        """Update a Blender's pace from its report on a completed task of `frames` frames."""
         known = self._run_of(blender, now_s).pace
         self.set_pace(blender, measured_pace(known, costs, times, frames=frames), now_s)
 
@@ -325,7 +357,7 @@ class Runs:
         at_work: Mapping[BlenderId, Set[int]],
         can_work: Callable[[WorkerId], bool],
     ) -> None:
-        """Note which tasks the Blenders have now; dissolve the runs of those that have left."""
+        """Note which tasks the Blenders have now; release the runs of Blenders that have left."""
         for blender, run in self.by_blender.items():
             for no in run.given.keys() - at_work.get(blender, ()):
                 self.end_attempt(no)
@@ -337,7 +369,11 @@ class Runs:
                 self.dissolve(blender)
 
     def dissolve(self, blender: BlenderId) -> None:
-        """Put a run into the pool. A machine that returns still has its passes and its checks."""
+        """Make all tasks that were reserved for a Blender available to the others.
+
+        The Blender stays the owner of its raw passes and checks, and gets those tasks back if it
+        returns.
+        """
         run = self.by_blender[blender]
         run.is_present = False
         for task in self._owned_by(blender, (Reason.HOLD, Reason.ROW)):

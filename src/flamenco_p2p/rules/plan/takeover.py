@@ -1,6 +1,7 @@
-"""Let a Blender without work take the far end of another's run, if the job then ends sooner.
+"""Let an idle Blender take the last tasks of another one's run, if the job then ends sooner.
 
-All such *helpers* are planned together. If each only halved a run, they would have to jump again.
+All such *helpers* are planned together. If each helper only took half of some run, the helpers
+would soon have to jump to other frames again.
 """
 
 from __future__ import annotations
@@ -12,31 +13,32 @@ from typing import Final, NamedTuple
 from flamenco_p2p.rules.plan.pace import NOTICEABLE_S, UNKNOWN_PACE, Pace
 from flamenco_p2p.rules.plan.runs import BlenderId, Choice, Reason, Run, Runs, Tasks
 
-_HALVINGS: Final = 14  # of the search for the soonest end
+_HALVINGS: Final = 14
 
 
 class _Renderer(NamedTuple):
     blender: BlenderId
     pace: Pace
     last: int
-    delay_s: float  # until it can begin another task
+    delay_s: float  # This is the time until the Blender can begin another task.
 
 
 class _FarEnd(NamedTuple):
-    """The part of a run to which its owner comes last."""
+    """The tasks that a Blender has reserved but would render last, and that others may take."""
 
     tasks: Tasks
     owner: _Renderer
     reason: Reason
 
     def seconds_for(self, renderer: _Renderer, indexes: range) -> float:
-        """Return when a Blender would end some of the tasks."""
+        """Return in how many seconds a Blender would finish the tasks at these indexes."""
         pace, count = renderer.pace, len(indexes)
         if renderer is self.owner and self.reason is not Reason.ROW:
             return renderer.delay_s + count * pace.reused_s
         first, last = (self.tasks.ordered[indexes[at]][1] for at in (0, -1))
         first_s = renderer.delay_s + pace.seconds_to(first, renderer.last) + pace.task_s
-        if self.reason is Reason.HOLD:  # a helper renders the picture once more
+        # A helper must render the held picture before it can copy it.
+        if self.reason is Reason.HOLD:
             return first_s + (count - 1) * max(pace.reused_s, self.owner.pace.reused_s)
         left_out = max(0, last - first + 1 - count)
         return first_s + (count - 1) * pace.task_s + left_out * pace.left_out_s
@@ -46,7 +48,7 @@ class _FarEnd(NamedTuple):
         return self.seconds_for(self.owner, range(len(self.tasks)))
 
     def not_reached(self, seconds: float) -> range:
-        """Return the indexes of the tasks that the owner does not end in a time."""
+        """Return the indexes of the tasks that their owner cannot finish within `seconds`."""
 
         def is_late(index: int) -> bool:
             return self.seconds_for(self.owner, range(index + 1)) > seconds
@@ -55,7 +57,7 @@ class _FarEnd(NamedTuple):
         return indexes[bisect_left(indexes, True, key=is_late) :]
 
     def last_within(self, seconds: float, helper: _Renderer, indexes: range) -> range:
-        """Return the most of the last indexes that a helper can end in a time."""
+        """Return the longest tail of `indexes` whose tasks a helper can finish within `seconds`."""
 
         def fits(start: int) -> bool:
             return self.seconds_for(helper, range(start, indexes.stop)) <= seconds
@@ -64,9 +66,10 @@ class _FarEnd(NamedTuple):
 
 
 def far_end_for(runs: Runs, blender: BlenderId, now_s: float) -> Choice | None:
-    """Return the first of the tasks that a Blender should take over, if any."""
+    """Return the tasks that an idle Blender should take over from another; None without a gain."""
     own = runs.by_blender[blender]
-    reports_soon = own.given and own.pace == UNKNOWN_PACE  # it may turn out far slower than others
+    # Wait for this Blender's first report, as it may turn out far slower than the others.
+    reports_soon = own.given and own.pace == UNKNOWN_PACE
     if reports_soon or not (runs.pace_of(own) and any(runs.by_blender.values())):
         return None
     ends, helpers = [], {}
@@ -88,7 +91,7 @@ def far_end_for(runs: Runs, blender: BlenderId, now_s: float) -> Choice | None:
 
 
 def _far_end(runs: Runs, run: Run, owner: _Renderer) -> _FarEnd | None:
-    """Checks stay with their machine."""
+    """Return the tasks of a run that helpers may take. Checks always stay with their machine."""
     if run.row:
         before_s = len(run.reused) * owner.pace.reused_s + len(run.checks) * owner.pace.task_s
         return _FarEnd(run.row, owner._replace(delay_s=owner.delay_s + before_s), Reason.ROW)
@@ -103,7 +106,10 @@ def _can_shorten(helper: _Renderer, end: _FarEnd) -> bool:
 
 
 def _soonest_plan(ends: Sequence[_FarEnd], helpers: Sequence[_Renderer]) -> dict[BlenderId, Choice]:
-    """Return what each helper takes that is needed, so that all end soonest."""
+    """Return which tasks each helper should take so that all runs end as soon as possible.
+
+    Helpers that are not needed are left out.
+    """
     too_short_s, enough_s = 0.0, max(end.alone_s for end in ends) - NOTICEABLE_S
     best = _plan_within(enough_s, ends, helpers) or {}
     for _ in range(_HALVINGS if best else 0):
@@ -118,9 +124,10 @@ def _soonest_plan(ends: Sequence[_FarEnd], helpers: Sequence[_Renderer]) -> dict
 def _plan_within(
     seconds: float, ends: Sequence[_FarEnd], helpers: Sequence[_Renderer]
 ) -> dict[BlenderId, Choice] | None:
-    """Return what the helpers take; None if the time is too short.
+    """Return which tasks each helper must take so that all runs end within `seconds`.
 
-    What the owners do not reach is given out from the end, first to who gets there soonest.
+    Returns None if that is impossible. The tasks that their owners cannot finish in time are given
+    out from the end, first to the helper that can get there soonest.
     """
     rests = [(end, rest) for end in ends if (rest := end.not_reached(seconds))]
     farthest = ends[-1].tasks.ordered[-1][1]
@@ -130,7 +137,8 @@ def _plan_within(
             break
         end, rest = rests[-1]
         if taken := end.last_within(seconds, helper, rest):
-            # It gets all up to the end; a helper that asks later takes its part from that.
+            # The helper gets all tasks up to the end. A helper that asks later takes its part from
+            # these.
             count = len(end.tasks) - taken.start
             plan[helper.blender] = Choice(end.tasks.ordered[taken.start], end.tasks, count)
             rests[-1:] = [(end, rest[: -len(taken)])] if len(taken) < len(rest) else []

@@ -1,4 +1,7 @@
-"""Make the probes of a job with a deadline, decide what people are told, and say it."""
+"""Make the probes of a job with a deadline, and decide what people are told about the deadline.
+
+A *probe* is a test frame with fewer samples.
+"""
 
 from __future__ import annotations
 
@@ -27,25 +30,31 @@ from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
 from flamenco_p2p.rules.queue.waiting import time_text
 from flamenco_p2p.rules.units import describe_duration
 
-_FEWEST_TASKS: Final = 5  # a smaller job is nearly done once it is measured
+_FEWEST_TASKS: Final = 5  # A job with fewer tasks is nearly done by the time it is measured.
 _NO_VALUE: Final = "Starting again with fewer samples would not be in time either."
 _NOT_YET: Final = "While it waits, the farm cannot measure whether it is done in time."
-_QUIET_MS: Final = 3_600_000  # a job on the edge would notify people again and again
-_NOTICED: Final = 0.03  # of the time until an end
+# A job that is barely on time would otherwise notify people again and again.
+_QUIET_MS: Final = 3_600_000
+# People notice when a job's end moves by this share of the time that is left.
+_NOTICED: Final = 0.03
 
 
 class FrameTask(NamedTuple):
-    """A task that renders frames, or a probe. `seconds`: of a frame, without Blender's start."""
+    """A task that renders frames or a probe, with its measured times.
+
+    `seconds` is the time of one frame, without Blender's start.
+    """
 
     no: int
     frames: list[int]
-    samples: int  # 0: those of its job
+    samples: int  # 0 means that the task uses the samples of its job.
     state: TaskState
-    worker: WorkerId | None  # None: it has rendered nothing
+    worker: WorkerId | None  # None if the task has no usable timing.
     seconds: float
     period_ms: tuple[int, int]
-    rest_s: float = 0.0  # for each frame, beside rendering it
-    start_s: float = 0.0  # for each frame, if Blender started for this task
+    rest_s: float = 0.0  # This is the time for each frame that was not spent on rendering.
+    # This is each frame's part of Blender's start; 0 if Blender was already open.
+    start_s: float = 0.0
 
     @property
     def is_probe(self) -> bool:
@@ -53,7 +62,11 @@ class FrameTask(NamedTuple):
 
 
 def _own_time_until(periods: Iterable[tuple[int, int]]) -> dict[int, float]:
-    """Return for each start and end how much time a task had until then, beside the others."""
+    """Return the machine time that a task had received by each start and end of the periods.
+
+    Tasks that run at the same time share the machine equally. The keys are instants, and the values
+    are milliseconds.
+    """
     changes = Counter[int]()
     for start_ms, end_ms in periods:
         changes[start_ms] += 1
@@ -68,13 +81,14 @@ def _own_time_until(periods: Iterable[tuple[int, int]]) -> dict[int, float]:
 def with_machine_times(
     tasks: Sequence[FrameTask], others: Iterable[tuple[WorkerId, tuple[int, int]]] = ()
 ) -> list[FrameTask]:
-    """Return tasks with the usual rest added, and with their share of a machine that had several.
+    """Return the tasks with `seconds` changed to the machine time that one frame costs.
 
-    `others`: attempts that are running or no longer count; they have slowed the tasks, too.
+    The usual overhead of a frame is added, and tasks that ran at the same time share their machine.
+    `others` are attempts that are running or no longer count; they have slowed the tasks, too.
 
-    A task's own rest may be far off: Blender's start is spread over all frames of its batch.
-    And a start hides what precedes every frame, such as scripts. So it counts as part of the frames
-    until an open Blender has rendered one.
+    A task's own overhead may be far off, because Blender's start is spread over all frames of its
+    batch. A start also hides work that precedes every frame, such as scripts. So the start counts
+    as part of each frame until a Blender that was already open has rendered a frame.
     """
     rests = defaultdict[tuple[WorkerId | None, int], list[float]](list)
     periods = defaultdict[WorkerId | None, list[tuple[int, int]]](list)
@@ -99,9 +113,10 @@ def with_machine_times(
 
 
 def probe_numbers(samples: int, frames: Iterable[int], used: Set[int]) -> list[tuple[int, int]]:
-    """Return a free task number with each frame, in the order of the numbers.
+    """Choose an unused task number for each probe; return sorted pairs of number and frame.
 
-    A number is a hash of samples and frame: in a split farm, different probes rarely share one.
+    A number is a hash of samples and frame. So the parts of a split farm rarely give the same
+    number to different probes.
     """
     taken: dict[int, int] = {}
     for frame in frames:
@@ -114,7 +129,7 @@ def probe_numbers(samples: int, frames: Iterable[int], used: Set[int]) -> list[t
 
 
 def samples_of(job: Job) -> int:
-    """Return a job's samples; 0 if the farm cannot offer fewer."""
+    """Return how many samples a job renders with; 0 if the farm cannot offer fewer."""
     if job.spec.type not in JOB_TYPES or job.tally.total < _FEWEST_TASKS:
         return 0
     own = json.decode(job.spec.settings).get("scene_samples")
@@ -122,9 +137,10 @@ def samples_of(job: Job) -> int:
 
 
 def probe_commands(commands: bytes, frame: int, samples: int) -> bytes:
-    """Return the commands of a frame's task, changed to render a probe.
+    """Return the commands of a frame's task, changed to render a test frame with fewer samples.
 
-    Its picture is no result: it stays inside the farm, or is deleted from a shared folder later.
+    The test picture is not delivered. It stays inside the farm, or is later deleted from the shared
+    folder.
     """
     [command] = json.decode(commands)
     parameters = command["parameters"]
@@ -144,7 +160,7 @@ def probe_commands(commands: bytes, frame: int, samples: int) -> bytes:
 
 
 def outlook_of(job: Job) -> DeadlineOutlook | None:
-    """Return what is known about a job's present deadline; None if it has none, or has ended."""
+    """Return what is known about a job's deadline; None if the job has no deadline or has ended."""
     if not (done_by_ms := job.conditions.done_by_ms) or job.status in ENDED_STATUSES:
         return None
     known, samples = job.outlook, samples_of(job)
@@ -154,13 +170,19 @@ def outlook_of(job: Job) -> DeadlineOutlook | None:
 
 
 def is_measured_now(job: Job) -> bool:
-    """Return whether a job goes before others of its priority, as people wait for the answer."""
+    """Return whether the farm is still measuring if a job can meet its deadline.
+
+    Such a job goes before others of its priority, because people wait for the answer.
+    """
     outlook = outlook_of(job)
     return outlook is not None and outlook.samples > 0 and outlook.state is DeadlineState.MEASURING
 
 
 def next_outlook(old: DeadlineOutlook, new: DeadlineOutlook, now_ms: int) -> DeadlineOutlook:
-    """Return what to store: `old` if nobody would notice the change. News have a new `told_ms`."""
+    """Return the outlook to store: `new`, or `old` if nobody would notice the difference.
+
+    If people must be notified, the result has a new `told_ms`.
+    """
     told, told_ms = old.told, old.told_ms
     if new.state.needs_attention and new.state not in told:
         told, told_ms = (*told, new.state), now_ms
@@ -174,19 +196,22 @@ def next_outlook(old: DeadlineOutlook, new: DeadlineOutlook, now_ms: int) -> Dea
 
 
 def _noticed_ms(left_ms: int) -> float:
-    """Return by how much an end must move to be stored; near it, people see the seconds left."""
+    """Return by how much a job's expected end must move before the new end is stored.
+
+    The threshold shrinks as the end comes near, because people then see the seconds that are left.
+    """
     return max(5000, min(60_000, left_ms / 4), _NOTICED * left_ms)
 
 
 def outlooks_in_set(job: Job, jobs: Iterable[Job]) -> list[DeadlineOutlook]:
-    """Return those of the other jobs in a job's set."""
+    """Return the deadline outlooks of the other jobs that were submitted in one set with `job`."""
     own = job.spec.in_set
     members = (one for one in jobs if own and one.spec.in_set and one.spec.in_set.id == own.id)
     return [found for one in members if one.id != job.id and (found := outlook_of(one))]
 
 
 def warning(job: Job, outlook: DeadlineOutlook, jobs: Iterable[Job], now_ms: int) -> str:
-    """Return what people are told of a new danger; nothing if its set has warned of it."""
+    """Return the warning that a job may be late; "" if another job of its set has given it."""
     others = outlooks_in_set(job, jobs)
     if any(outlook.state in one.told for one in others):
         return ""
@@ -212,7 +237,8 @@ def describe(outlook: DeadlineOutlook, now_ms: int) -> str:
             return f"{it} is on time for {due}."
         case DeadlineState.OFFER:
             return f"{end}. With {outlook.offered:,}, at {at(outlook.offered_end_ms)}."
-        case DeadlineState.MEASURING if end:  # not named: it goes stale while probes are awaited
+        # The sentence names no end, as that would go stale while the probes are rendered.
+        case DeadlineState.MEASURING if end:
             return f"{it} may miss {due}. The farm tries fewer samples."
         case DeadlineState.MEASURING:
             return outlook.why or "Whether it is done in time is measured while it renders."
@@ -227,15 +253,16 @@ def describe(outlook: DeadlineOutlook, now_ms: int) -> str:
 def with_known_end(
     job: Job, estimate: JobEstimate, now_ms: int, present: JobEstimate | None = None
 ) -> JobEstimate:
-    """Scale an estimate to the end that the deadline's sentence names, so that the two agree.
+    """Scale a job's estimate so that it agrees with the end in the sentence about its deadline.
 
-    `present`: the job's own, if `estimate` is for another priority.
+    If `estimate` is for another priority, `present` is the estimate at the job's real priority.
     """
     outlook = outlook_of(job)
     is_on_time = outlook is not None and outlook.state is DeadlineState.ON_TIME
     is_on_time &= estimate.middle_s <= (present or estimate).middle_s
     if is_on_time and now_ms + 1000 * (estimate.likely_s or 0) > job.conditions.done_by_ms > now_ms:
-        return JobEstimate(why="It is expected to meet its deadline.")  # by the better measurement
+        # The measurement for the deadline is more exact than this estimate, so it wins.
+        return JobEstimate(why="It is expected to meet its deadline.")
     left_s = (outlook.end_ms - now_ms) // 1000 if outlook and outlook.state.needs_attention else 0
     if left_s <= 0 or not (present_s := (present or estimate).middle_s):
         return estimate

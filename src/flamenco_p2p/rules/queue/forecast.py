@@ -40,29 +40,40 @@ NO_MACHINE: Final = "No machine that can work on it is available."
 WAITS: Final = "It waits for a job whose end is unknown."
 OVERDUE: Final = "Its present step takes much longer than the finished ones."
 
-_OVERDUE_S: Final = 10.0  # Blender may have to start
+_OVERDUE_S: Final = 10.0  # This margin leaves time for Blender to start.
 
 _GUESS_FACTOR: Final = 15.0
-"""The factor by which the frames of a new job may differ from those of the others."""
+"""The frames of an unmeasured job may be this many times slower or quicker than other jobs'."""
 
 _SLOWER: Final = 2.0
 _MUCH_LATER: Final = 1.2
-"""A job has only a range if it would end so much later with unmeasured jobs so much slower."""
+"""A job gets only a range of times if its end depends too much on unmeasured jobs.
+
+That is the case if it would take `_MUCH_LATER` times as long when they are `_SLOWER` times slower
+than assumed.
+"""
 
 _SLOW_GUESS_S: Final = 60.0
-"""A step of a new job may take this long, however quick those of the others are."""
+"""A step of a new job may take this long, however quick the steps of other jobs are."""
 
 _BUSIER: Final = 5.0
-"""People may ask for this many times the machines that they have had lately."""
+"""The slow forecast assumes that people ask for this many times their recent machines."""
 
-_MARGIN: Final = 1.05  # for changes of file, and for frames that are not like those before
-_TURNS_MARGIN: Final = 1.15  # an account may get the quicker machines, or the slower ones
-_RUNNING_DONE: Final = 0.9  # of a task that takes longer than usual
+# This factor allows for switching between files, and for frames that differ from earlier ones.
+_MARGIN: Final = 1.05
+# When accounts take turns, one of them may happen to get the quicker or the slower machines.
+_TURNS_MARGIN: Final = 1.15
+# A running task counts as done by at most this share, even if it takes longer than usual.
+_RUNNING_DONE: Final = 0.9
 
 _NOTHING: Final = 1e-6
-_EQUAL_S: Final = 1.5 * SLACK_S  # accounts whose standings are this close take turns
+# Accounts take turns if their weighted machine times are this close.
+_EQUAL_S: Final = 1.5 * SLACK_S
 Resource = int | str
-"""Machines that jobs share: 0 for all, another number for some of them, or the name of a limit."""
+"""A group of machines for which jobs compete.
+
+0 stands for all machines, another number for a subset of them, and a string for a named limit.
+"""
 
 _NOTICED_S: Final = 60
 _MOST_DELAYS: Final = 20
@@ -70,19 +81,24 @@ _FAR_S: Final = 100 * 365 * 24 * 3600
 
 
 class Remaining(NamedTuple):
-    """What is left of a job."""
+    """The work that is left of a job, as the input of a forecast."""
 
     entry: QueuedJob
     steps: int
     tasks: int
     step_time: StepEstimate | None
-    running_s: Sequence[float] = ()  # how long each of its running steps has run
-    pool: int = 0  # its machines, as a `Resource`
+    running_s: Sequence[float] = ()  # These are the seconds for which each running step has run.
+    pool: int = 0  # This is the `Resource` of the machines that can render the job.
     start_s: float = 0.0
-    after: Sequence[JobDependency] = ()  # jobs that are not completed
-    stranded: Sequence[tuple[float, int]] = ()  # on absent machines: when a task moves, its steps
-    at_once: float = 1.0  # how many of its tasks a machine runs at a time, each at this speed
-    batches: Sequence[int] = ()  # how many tasks each of `running_s` is for, if not one
+    # Only dependencies on jobs that are not completed are listed.
+    after: Sequence[JobDependency] = ()
+    # Each pair describes a task on an absent machine: the seconds until it is requeued, and its
+    # steps.
+    stranded: Sequence[tuple[float, int]] = ()
+    # A machine runs this many of the job's tasks at a time, each at the speed of `step_time`.
+    at_once: float = 1.0
+    # These are the batch sizes of the entries in `running_s`; a missing size means 1.
+    batches: Sequence[int] = ()
 
     @property
     def running(self) -> Iterator[tuple[float, int]]:
@@ -96,12 +112,12 @@ class Queue(NamedTuple):
     used_s: Mapping[str, float]
     agreed: Mapping[str, int]
     limits: Mapping[str, int]
-    first: frozenset[JobId]  # the small jobs that go before others
+    first: frozenset[JobId]  # These small jobs go before the others of their priority.
     is_fair: bool
 
     @classmethod
     def of(cls, order: JobOrder, jobs: Sequence[Remaining], periods: Sequence[Period]) -> Queue:
-        """Return a copy of the present state, which another thread may use."""
+        """Return a copy of the queue's present state, which another thread may use."""
         ledger = order.ledger
         accounts = {*ledger.used_s, *(job.entry.account for job in jobs)}
         return cls(
@@ -166,7 +182,8 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
             if if_slower.get(id_, likely).at_s > _MUCH_LATER * likely.at_s + _OVERDUE_S:
                 why = WAITS
             why = why if step_times[id_].is_reliable else TOO_FEW
-            if free_s and not job.running_s:  # no running task is interrupted for it
+            # The job must wait for a free machine, as no running task is interrupted for it.
+            if free_s and not job.running_s:
                 most = max(one.machines[job.pool] for one in queue.periods)
                 own_s = (
                     step_times[id_].usual * job.steps / max(1, min(job.tasks, most * job.at_once))
@@ -184,7 +201,7 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
 
 
 def _first_free_s(queue: Queue) -> float:
-    """Return when the first machine has no task; 0 if that is unknown."""
+    """Return the seconds until the first machine is free; 0 if one is free, or that is unknown."""
     left_s = [
         max(0.0, size * job.step_time.usual * job.steps / max(1, job.tasks) - ran_s)
         if job.step_time
@@ -201,7 +218,7 @@ def _if_machines_return(queue: Queue) -> Queue:
 
 
 def _is_overdue(job: Remaining, left_s: float) -> bool:
-    """Return whether the estimate has stood still for a good part of the time that it names."""
+    """Return whether a job's running steps are so late that its estimate `left_s` is worthless."""
     if job.step_time is None or not job.running_s:
         return False
     return median(ran_s - 2 * size * job.step_time.slow for ran_s, size in job.running) > max(
@@ -210,7 +227,7 @@ def _is_overdue(job: Remaining, left_s: float) -> bool:
 
 
 def end_with(queue: Queue, job: Remaining, step_s: float) -> float:
-    """Return when a job of the queue ends if its steps take `step_s`; `inf` means never."""
+    """Return in how many seconds a job ends if each of its steps takes `step_s`; `inf` is never."""
     others = [one for one in queue.jobs if one.entry.id != job.entry.id]
     known = {one.entry.id: one.step_time.usual for one in others if one.step_time is not None}
     guess = median([*known.values()] or [job.step_time.usual if job.step_time else step_s])
@@ -228,7 +245,10 @@ def _endless(queue: Queue, job: Remaining) -> JobEstimate:
 def _respect_dependencies(
     queue: Queue, ends: Mapping[JobId, End], estimates: dict[JobId, JobEstimate]
 ) -> None:
-    """Keep a range from beginning before those of the awaited jobs, as the margins would."""
+    """Keep a job's earliest end from lying before that of a job that it waits for.
+
+    The safety margins of the estimates could otherwise cause this.
+    """
     dependent = [job for job in queue.jobs if job.after and job.entry.id in ends]
     for job in sorted(dependent, key=lambda one: (ends[one.entry.id].at_s, one.entry)):
         own = estimates[job.entry.id]
@@ -250,7 +270,8 @@ def _ends(
         if job.stranded and (end := ends.get(job.entry.id)):
             last_s = max(at_s + steps * step_s[job.entry.id] for at_s, steps in job.stranded)
             ends[job.entry.id] = end._replace(at_s=max(end.at_s, last_s))
-        for awaited in job.after:  # frame by frame, it runs beside that job
+        # A job that follows another frame by frame runs beside it, but cannot end before it.
+        for awaited in job.after:
             own, other = ends.pop(job.entry.id, None), ends.get(awaited.job)
             if own is not None and other is not None:
                 ends[job.entry.id] = own._replace(at_s=max(own.at_s, other.at_s))
@@ -261,7 +282,7 @@ def _demand(queue: Queue, job: Remaining, step_s: float) -> Demand:
     entry, seconds = job.entry, step_s * job.steps
     most_s = _RUNNING_DONE * seconds / max(1, job.tasks)
     left_s = max(0.0, seconds - sum(min(size * most_s, ran_s) for ran_s, size in job.running))
-    # Absent machines keep their seats.
+    # Absent machines still count towards the job's limit of machines.
     is_full = 0 < entry.max_machines <= len(job.stranded) and not job.running_s
     return Demand(
         entry.created_ms,
@@ -277,7 +298,7 @@ def _demand(queue: Queue, job: Remaining, step_s: float) -> Demand:
 
 
 def _later_jobs(queue: Queue) -> list[Demand]:
-    """Return what people may submit: as much again as they have had lately."""
+    """Return made-up jobs for the slow forecast: each account submits its recent work again."""
     last_ms = max((job.entry.created_ms for job in queue.jobs), default=0)
     return [
         Demand(
@@ -294,8 +315,8 @@ class Demand(NamedTuple):
     id: JobId
     priority: float
     account: str
-    seconds: float  # the machine time that a job needs
-    machines: float  # how many it can use
+    seconds: float  # This is the machine time that the job still needs.
+    machines: float  # The job can use at most this many machines.
     resources: tuple[Resource, ...] = (0,)
     start_s: float = 0.0
     after: tuple[JobId, ...] = ()
@@ -303,12 +324,13 @@ class Demand(NamedTuple):
 
 class Period(NamedTuple):
     start_s: float
-    machines: Mapping[Resource, float]  # how many each resource has
+    # The values say how many machines each resource has in this period.
+    machines: Mapping[Resource, float]
 
 
 class End(NamedTuple):
     at_s: float
-    machines: float  # how many the job has when it ends
+    machines: float  # The job has this many machines when it ends.
 
 
 class _Simulation:
@@ -323,7 +345,10 @@ class _Simulation:
         self._now_s = 0.0
 
     def run(self, periods: Sequence[Period]) -> dict[JobId, End]:
-        """Return the end of each job that has one. The first period starts at 0."""
+        """Simulate the queue, and return the end of each job that ends at all.
+
+        The first period must start at 0.
+        """
         for period, end_s in zip(periods, [*(p.start_s for p in periods[1:]), inf], strict=True):
             while self._now_s < end_s and (self._queue or self._waiting):
                 self._queue_ready_jobs()
@@ -361,7 +386,10 @@ class _Simulation:
         self, accounts: list[Iterator[Demand]], free: dict[Resource, float],
         machines: dict[Demand, float],
     ) -> None:  # fmt: skip
-        """Give each account's first job more, by their weights, until none can have more."""
+        """Share the `free` machines between accounts by their weights, adding to `machines`.
+
+        Within an account, the first job that can use more machines gets them.
+        """
 
         def has_room(job: Demand) -> bool:
             room = min(job.machines - machines.get(job, 0), *(free[one] for one in job.resources))
@@ -390,7 +418,7 @@ class _Simulation:
                 free[resource] -= unit * weight
 
     def _step(self, machines: Mapping[Demand, float], end_s: float) -> None:
-        """Go on to the next change."""
+        """Advance the simulation to the next moment at which the machines must be shared anew."""
         rises = dict.fromkeys(self._weights, 0.0)
         for job, number in machines.items():
             rises[job.account] += number / self._weights[job.account]
@@ -417,7 +445,10 @@ def priority_outlook(
     job: Job, priority: int, jobs: Mapping[JobId, Job], before: Mapping[JobId, JobEstimate],
     after: Mapping[JobId, JobEstimate], now: datetime, title: Callable[[JobId, str], str],
 ) -> PriorityOutlook:  # fmt: skip
-    """Return what a priority would do, from the estimates with the present one and with it."""
+    """Return how a new priority would change the end of a job, and delay other jobs.
+
+    `before` holds the estimates with the present priority, and `after` those with the new one.
+    """
     delays = [
         Delay(job=other, name=jobs[other].spec.name, person=_person(jobs[other]), later_s=later_s)
         for other in jobs.keys() & before.keys() & after.keys() - {job.id}

@@ -2,7 +2,7 @@
 
 Higher priorities come first. Within a priority, small jobs come first, then the accounts by their
 standing (see `shares`), and the jobs of each account by their age. A machine outside the network
-gets an account's jobs with the longest tasks first: its transfers cost the least time there.
+first gets an account's jobs with the longest tasks, because its slow transfers matter least there.
 """
 
 from __future__ import annotations
@@ -21,29 +21,37 @@ from flamenco_p2p.rules.queue import shares
 from flamenco_p2p.rules.queue.deadlines import is_measured_now
 
 SMALL_STEPS: Final = 16
-"""A job with no more frames and other steps is small."""
+"""A job counts as small if it has at most this many frames and other steps."""
 
-Machines = dict[WorkerId, int]  # how many seats each has
+Machines = dict[WorkerId, int]  # The values count the seats that each machine has.
 
 P = TypeVar("P")
 T = TypeVar("T")
 
 AHEAD_S: Final = 1.5 * shares.SLACK_S
-"""Each machine of an account counts as this much time that it is about to get.
+"""Each machine that an account has counts as this much machine time that it is about to use.
 
 Otherwise all machines would change to the account that is behind, and soon back again.
 """
 SMALL_JOBS_S: Final = 600.0
 SMALL_JOBS_HALF_LIFE_S: Final = 2 * 3600.0
-"""An account's small jobs come first for this much machine time: many of them are a large one."""
+"""An account's small jobs go first only until they have used `SMALL_JOBS_S` of machine time.
+
+Otherwise many small jobs would get ahead of an equally large single job. The used time halves with
+this half-life.
+"""
 ALONE_S: Final = 45.0
 _ALONE_OF_TASK: Final = 0.6
-"""How long no other machine joins the first one at a small job, as it may be done by then.
+"""Other machines wait `ALONE_S` before they join the first at a small job, as it may be done soon.
 
-A machine with short tasks waits only for a part of one: else the job would take longer than two.
+A machine with short tasks waits only for this share of its own task's time. Otherwise the small job
+would take longer than two tasks.
 """
 UNTRIED_TASK_S: Final = 60.0
-"""Assumed until a task of a job has ended: such a job is better than one with short tasks."""
+"""The tasks of a job are assumed to take this long until the first one has ended.
+
+So a machine that prefers long tasks tries a new job before a job whose tasks are known to be short.
+"""
 _CHARGE_EVERY_S: Final = 1.0
 
 
@@ -53,9 +61,10 @@ class QueuedJob(NamedTuple):
     priority: int
     account: str
     is_small: bool = False
-    max_machines: int = 0  # 0: any number
+    max_machines: int = 0  # 0 means no limit.
     limits: tuple[str, ...] = ()
-    is_test: bool = False  # people wait for it, so `priority` is one above the job's
+    # True while people wait for test frames; `priority` is then one above the job's own.
+    is_test: bool = False
 
     @classmethod
     def of(cls, job: Job, account: str) -> QueuedJob:
@@ -67,7 +76,7 @@ class QueuedJob(NamedTuple):
 
 
 class _Meter:
-    """Measures the time of one kind of jobs of an account."""
+    """Measures the machine time that an account spends on one kind of job, such as urgent ones."""
 
     __slots__ = ("has_begun", "machines", "seconds", "since_s")
 
@@ -83,9 +92,9 @@ class _Meter:
 class Seats:
     """Knows which machines each job, account and limit has, and measures their time.
 
-    A machine has a *seat* in a job while it runs a task of it, while one is reserved for it, and
-    for a moment between two tasks. However many it has, it counts once. Only running tasks cost
-    time. The caller names each seat with a key of its choice.
+    A machine has a *seat* in a job while it runs one of the job's tasks, while a task is reserved
+    for it, and for a moment between two tasks. A machine with several seats counts once. Only
+    running tasks cost time. The caller names each seat with a key of its choice.
     """
 
     def __init__(self) -> None:
@@ -93,16 +102,17 @@ class Seats:
         self.of_account: dict[str, Machines] = {}
         self.of_limit: dict[str, Machines] = {}
         self.at_work: Machines = {}
-        self.begun_s: dict[JobId, float] = {}  # of small jobs
+        # This records when each small job got its first machine.
+        self.begun_s: dict[JobId, float] = {}
         self._seats: dict[Hashable, tuple[WorkerId, QueuedJob, _Meter | None]] = {}
         self._meters: dict[tuple[str, bool, bool], _Meter] = {}
 
     def keep(self, key: Hashable, machine: WorkerId, job: QueuedJob) -> None:
-        """Keep a new seat for a machine that will get a task."""
+        """Count a machine towards a job before its task begins; no time is charged for that."""
         self._take(key, machine, job, None)
 
     def begin(self, key: Hashable, machine: WorkerId, job: QueuedJob, now_s: float) -> None:
-        """Give a new seat to a machine that begins a task."""
+        """Count a machine towards a job whose task it begins, and start charging its time."""
         kind = job.account, job.priority > shares.USUAL_PRIORITY, job.is_small
         if (meter := self._meters.get(kind)) is None:
             meter = self._meters[kind] = _Meter(now_s)
@@ -139,7 +149,7 @@ class Seats:
         return job
 
     def update(self, job: QueuedJob, now_s: float) -> None:
-        """Let the seats in a job count for its present account, priority and limits."""
+        """Count a job's machines towards the job's present account, priority and limits."""
         seats = list(self._seats.items()) if job.id in self.of_job else []
         for key, (machine, before, meter) in seats:
             if before.id == job.id and before != job:
@@ -150,7 +160,7 @@ class Seats:
                     self.begin(key, machine, job, now_s)
 
     def read_meters(self, now_s: float) -> tuple[list[shares.Charge], list[shares.Charge]]:
-        """Return the machine time since the last call: all of it, and that of small jobs."""
+        """Return the machine time used since the last call: by all jobs, and by small jobs."""
         charges, small = [], []
         for (account, is_urgent, is_small), meter in list(self._meters.items()):
             meter.advance(now_s)
@@ -171,7 +181,7 @@ def count_others(machines: Machines | None, machine: WorkerId | None) -> int:
 
 
 def dequeue(lists: dict[P, dict[str, list[T]]], priority: P, account: str, job: T) -> None:
-    """Remove a job from lists by priority and account, leaving no empty ones."""
+    """Remove a job from the list of its priority and account, and leave no empty lists."""
     lists[priority][account].remove(job)
     if not lists[priority][account]:
         del lists[priority][account]
@@ -189,25 +199,32 @@ def _remove(machines: Machines, machine: WorkerId) -> None:
         del machines[machine]
 
 
-_ByAccount = dict[str, list[QueuedJob]]  # the oldest first
+_ByAccount = dict[str, list[QueuedJob]]  # Each list has the oldest job first.
 
 
 class JobOrder:
-    """The jobs that may get machines. `limits`: how many machines each shared limit allows."""
+    """Orders the jobs that may get machines.
+
+    `limits` says how many machines each named limit allows to all its jobs together.
+    """
 
     def __init__(self, ledger: shares.Ledger) -> None:
         self.ledger = ledger
         self.seats = Seats()
         self.jobs: dict[JobId, QueuedJob] = {}
-        self.is_fair = True  # else: first come, first served
+        # If False, jobs of equal priority are served in the order of submission.
+        self.is_fair = True
         self.limits: Mapping[str, int] = {}
-        self._all: dict[int, _ByAccount] = {}  # by priority
+        self._all: dict[int, _ByAccount] = {}  # The keys are priorities.
         self._small: dict[int, _ByAccount] = {}
         self._accounts = Counter[str]()
-        self._small_s: dict[str, tuple[float, float]] = {}  # time of small jobs, and as of when
+        # For each account, this is the machine time of its small jobs, and when that was last
+        # updated.
+        self._small_s: dict[str, tuple[float, float]] = {}
         self._terms: dict[str, tuple[float, float, float]] = {}
         self._charged_s = float("-inf")
-        self._task_times: dict[JobId, tuple[float, int]] = {}  # their sum and their number
+        # For each job, this is the total time of its ended tasks, and their number.
+        self._task_times: dict[JobId, tuple[float, int]] = {}
 
     def put(self, job: QueuedJob) -> None:
         if self.jobs.get(job.id) == job:
@@ -241,7 +258,11 @@ class JobOrder:
             self._task_times[job] = total_s + seconds, count + 1
 
     def _longest_first(self, jobs: list[QueuedJob]) -> list[QueuedJob]:
-        """Sort by doublings of the time, so that a machine does not change between similar jobs."""
+        """Sort jobs so that those with the longest tasks come first.
+
+        Times are rounded to powers of two, so that a machine does not alternate between similar
+        jobs.
+        """
         return sorted(jobs, key=lambda job: -round(log2(max(1.0, self._task_s(job)))))
 
     def _task_s(self, job: QueuedJob) -> float:
@@ -249,7 +270,10 @@ class JobOrder:
         return total_s / count
 
     def use_ledger(self, ledger: shares.Ledger, now_s: float) -> None:
-        """Go on with a ledger that was counted up to now, perhaps by another clock."""
+        """Replace the record of used machine time with one that was recounted up to now.
+
+        The new ledger may have been counted by another clock, so its time is set to `now_s`.
+        """
         self.seats.read_meters(now_s)
         self.ledger, ledger.decayed_s = ledger, now_s
         self._update_weights()
@@ -273,11 +297,15 @@ class JobOrder:
         return self.is_fair and job.is_small and self._small_time(job.account) < SMALL_JOBS_S
 
     def reached_limit(self, job: QueuedJob, machine: WorkerId | None) -> tuple[str, int] | None:
-        """Return the limit that keeps a machine from a job, and its number; "": the job's own."""
+        """Return the name and size of the limit that keeps a machine from a job; None if none does.
+
+        The name is "" for the job's own limit of machines.
+        """
         if 0 < job.max_machines <= count_others(self.seats.of_job.get(job.id), machine):
             return "", job.max_machines
         for name in job.limits:
-            most = self.limits.get(name, 0)  # a removed limit must not overrun a licence
+            # A limit that was removed allows no machine, because it may have stood for licences.
+            most = self.limits.get(name, 0)
             if count_others(self.seats.of_limit.get(name), machine) >= most:
                 return name, most
         return None
@@ -295,7 +323,11 @@ class JobOrder:
         *,
         outside: bool = False,
     ) -> Iterator[QueuedJob]:
-        """Yield jobs, which may change meanwhile. `open_job`: open there, and has more tasks."""
+        """Yield the jobs in the order in which they are offered to a machine.
+
+        The queue may change during the iteration. `open_job` is the job whose file is open on the
+        machine, if that job has more tasks. `outside` says that the machine is outside the network.
+        """
         self.charge(now_s)
         staying = None if open_job is None else self.jobs.get(open_job)
         in_order = self._longest_first if outside else list.copy
@@ -315,7 +347,7 @@ class JobOrder:
                 yield from (job for job in own if job.id not in early) if early else own
 
     def _is_worth_leaving(self, staying: QueuedJob, small: QueuedJob, now_s: float) -> bool:
-        """Return whether a machine gives up its open file, because another job is small."""
+        """Return whether a machine should leave the job `staying` to help with a small job."""
         if small.id == staying.id or small.id not in self.seats.of_job:
             return True
         alone_s = min(ALONE_S, _ALONE_OF_TASK * self._task_s(staying))
@@ -346,7 +378,7 @@ class JobOrder:
         return [place[2] for place in places]
 
     def _terms_of(self, account: str) -> tuple[float, float, float]:
-        """Return standing, weight and weighted time; they are kept until the ledger changes."""
+        """Return and cache an account's standing, its weight, and its used time by weight."""
         ledger, weight = self.ledger, self.ledger.weights[account]
         terms = ledger.standing(account), weight, ledger.used_s.get(account, 0.0) / weight
         self._terms[account] = terms
@@ -358,7 +390,7 @@ class JobOrder:
 
 
 def why_behind(order: JobOrder, job: QueuedJob, first: QueuedJob, name: str) -> str:
-    """Return why the job `first` with this name comes before another one, as part of a sentence."""
+    """Return a clause that says why the job `first`, titled `name`, comes before `job`."""
     if first.is_test and first.priority > job.priority:
         return f"“{name}” renders test frames"
     if first.priority > job.priority:

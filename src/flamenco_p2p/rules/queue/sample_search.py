@@ -1,8 +1,8 @@
 """Find the most samples with which a job meets its deadline.
 
 A frame's time is taken as the product of three factors: for its machine, its section of the shot,
-and its samples. The last one follows no formula, because of preparation, denoising and adaptive
-sampling. So a value is offered only after test frames were rendered with it.
+and its samples. The factor for samples follows no formula, because of preparation, denoising and
+adaptive sampling. So a sample count is offered only after test frames were rendered with it.
 """
 
 from __future__ import annotations
@@ -16,31 +16,41 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.deadlines import DeadlineState
 
-# Shares of the time that is left.
-_CLOSE: Final = 1.2  # below this, accepted samples stay: more test frames would only delay the job
-_SAFE: Final = 0.95  # a job that was not on time must get below this
-_MOST: Final = 0.9  # an offer is withdrawn above this
+# The next five values are a job's duration as a share of the time left until its deadline.
+
+# Samples that people have accepted stay up to this share, as more tests would only delay the job.
+_CLOSE: Final = 1.2
+_SAFE: Final = 0.95  # A job that was not on time counts as on time again below this share.
+_MOST: Final = 0.9  # An offer of fewer samples is withdrawn above this share.
 _AIM: Final = 0.85
-_LEAST: Final = 0.8  # more samples are tried below this
+_LEAST: Final = 0.8  # If an offer needs less than this share, more samples are tried.
 
 _SECTIONS: Final = range(3, 13)
 _FRAMES_PER_SECTION: Final = 10
-_FIRST_DIVISOR: Final = 32  # of the job's samples, for the first test frames
-_QUORUM: Final = 0.8  # of the machines must have a timing: the quick ones report first
-_NEAR: Final = 1.3  # within this factor of a measured value, one test frame is enough
-_BUDGET: Final = 0.04  # of the job's machine time; beyond it, each value gets one test frame
-_FREE_ROUNDS: Final = 4  # whatever they cost
+_FIRST_DIVISOR: Final = 32  # The first test frames get the job's samples divided by this.
+# This share of the machines must have a timing, because the quick machines report first.
+_QUORUM: Final = 0.8
+# One test frame is enough for a sample count within this factor of a measured count.
+_NEAR: Final = 1.3
+# Once tests have cost this share of the job's machine time, each sample count gets only one frame.
+_BUDGET: Final = 0.04
+_FREE_ROUNDS: Final = 4  # This many rounds of test frames are allowed whatever they cost.
 _MOST_ROUNDS: Final = 40
 _FITTING_ROUNDS: Final = 40
-_DOUBT: Final = 0.1  # so many imaginary frames say that a machine or section is like all others
-_RESTART_S: Final = 3.0  # Blender opens the file again for other samples
-_NOISY_S: Final = 5.0  # shorter frames say little about their machine and section
-_WARM_FRAMES: Final = 20  # Blender's first frames are slow; it is warm after these,
-_WARM_S: Final = 10.0  # or after this time
+# The fit assumes that a machine or section is average, with the weight of this many frames.
+_DOUBT: Final = 0.1
+_RESTART_S: Final = 3.0  # Blender must open the file again when the samples change.
+_NOISY_S: Final = 5.0  # Frames shorter than this say little about their machine and section.
+# Blender's first frames are slow. It counts as warm after this many frames, or after `_WARM_S`.
+_WARM_FRAMES: Final = 20
+_WARM_S: Final = 10.0
 _INSTANT_S: Final = 0.001
 
 PlayQueue = Callable[[float, bool], float]
-"""Returns in how many seconds the job ends, from a frame's time and whether it begins anew."""
+"""Simulates the queue, and returns in how many seconds the job ends.
+
+The arguments are the time of one frame, and whether the job starts again from its first frame.
+"""
 
 
 class Timing(NamedTuple):
@@ -52,42 +62,50 @@ class Timing(NamedTuple):
 
 
 class Shot(NamedTuple):
-    frames: Sequence[int]  # ascending
+    frames: Sequence[int]  # The frames are in ascending order.
     remaining: Sequence[int]
     finished: Collection[int]
     samples: int
     timings: Sequence[Timing]
-    machines: Collection[Hashable]  # that may render it
-    tried: Collection[int]  # the samples of all probes, also of those without a timing
+    machines: Collection[Hashable]  # These are the machines that may render the job.
+    # These are the sample counts of all test frames, including those that have no timing.
+    tried: Collection[int]
     chunk: int = 1
-    start_s: float = 0.0  # of Blender, as measured
-    rendered: float = 1.0  # the share of the frames that are no holds
+    start_s: float = 0.0  # This is the measured time that Blender takes to start.
+    rendered: float = 1.0  # This share of the frames is rendered; the others are copies.
 
 
 class Finding(NamedTuple):
-    """`probes`: the frames to render with `samples` next. Else these are the offered ones."""
+    """The result of a search for a sample count that meets the deadline.
+
+    If there are `probes`, these frames should be rendered next with `samples`. Otherwise `samples`
+    is the count that is offered to people.
+    """
 
     state: DeadlineState
     end_s: float = inf
     samples: int = 0
     offered_end_s: float = inf
     probes: Sequence[int] = ()
-    why: str = ""  # no value was searched for
+    why: str = ""  # This tells people why no lower sample count was searched for.
 
 
 def spread_frames(frames: Sequence[int]) -> list[int]:
-    """Return the frame in the middle of each section."""
+    """Divide a shot into equal sections, and return the middle frame of each section."""
     count = min(len(frames), _SECTIONS[-1], max(_SECTIONS[0], len(frames) // _FRAMES_PER_SECTION))
     return [frames[(2 * at + 1) * len(frames) // (2 * count)] for at in range(count)]
 
 
 def middle_frame(frames: Sequence[int], among: Collection[int]) -> int:
-    """Return the frame to compare: the first and the last ones are often black."""
+    """Return the frame of `among` that is nearest to the middle of the shot.
+
+    People compare this frame, because the first and the last frames are often black.
+    """
     return min(among, key=lambda one: (abs(one - frames[len(frames) // 2]), one))
 
 
 class _Model:
-    """The three factors, fitted to a shot's timings."""
+    """Predicts a frame's time from fitted factors for samples, machine and section of the shot."""
 
     def __init__(self, shot: Shot) -> None:
         self._frames, self._sections = shot.frames, len(spread_frames(shot.frames))
@@ -100,11 +118,12 @@ class _Model:
             for one in shot.timings
             if one.samples in self.measured
         ])  # fmt: skip
-        slowest = max(of_machine.values())  # a machine without a frame so far is hardly quick
+        # A machine that has not finished any frame yet is probably slow.
+        slowest = max(of_machine.values())
         machines = [of_machine.get(one, slowest) for one in shot.machines] or [slowest]
         self._usual_machine = 1 / fmean(1 / one for one in machines)
         self.tail = shot.chunk * (max(machines) / self._usual_machine) / 2 * (len(machines) > 1)
-        """For how many usual frames the others wait for the slowest machine at the end."""
+        """At the end, the job waits for its slowest machine for this many average frames."""
 
     def _section(self, frame: int) -> int:
         return bisect_left(self._frames, frame) * self._sections // len(self._frames)
@@ -113,7 +132,10 @@ class _Model:
         return fmean([self._of_section.get(self._section(one), 1.0) for one in frames] or [0.0])
 
     def frame_s(self, samples: int) -> float:
-        """Return the time of a frame of weight 1, by a power law between measured values."""
+        """Return the time of an average frame with these samples on an average machine.
+
+        Between measured sample counts, the time is interpolated by a power law.
+        """
         known, seconds = self.measured, self._of_samples
         at = bisect_left(known, samples)
         low, high = (known[at - 1], known[at]) if at else (known[0], known[-1])
@@ -122,7 +144,10 @@ class _Model:
 
 
 def _fit(rows: Sequence[tuple[Sequence[Hashable], float]]) -> list[dict[Hashable, float]]:
-    """Return a factor for each key in each of three columns, so that products match the times."""
+    """Fit a factor to each key, so that the product of a row's three factors matches its time.
+
+    Returns one mapping from keys to factors for each of the three columns.
+    """
     factors = [{keys[column]: 1.0 for keys, _ in rows} for column in range(3)]
     first, second, third = factors
     for _ in range(_FITTING_ROUNDS):
@@ -139,8 +164,13 @@ def _fit(rows: Sequence[tuple[Sequence[Hashable], float]]) -> list[dict[Hashable
 
 
 def search(shot: Shot, play: PlayQueue, left_s: float, *, was_on_time: bool) -> Finding:
-    """Return whether a job ends within `left_s`, or what to offer, or which frames to try."""
-    has_begun = shot.finished and shot.timings  # kept frames are finished from the start
+    """Find out whether a job ends within `left_s` seconds.
+
+    If it does not, the result offers fewer samples, or names the test frames to render next.
+    """
+    # Finished frames alone prove no start, as frames kept from an earlier version count as
+    # finished.
+    has_begun = shot.finished and shot.timings
     if has_begun and shot.remaining and not shot.tried and shot.samples > 1:
         spread = sorted({middle_frame(shot.frames, shot.finished), *spread_frames(shot.frames)})
         first = max(1, shot.samples // _FIRST_DIVISOR)
@@ -166,7 +196,7 @@ def search(shot: Shot, play: PlayQueue, left_s: float, *, was_on_time: bool) -> 
 
 
 def _fewer_samples(shot: Shot, model: _Model, play: PlayQueue, left_s: float) -> Finding | None:
-    """Return an offer, or the next test frames; None if no value fits."""
+    """Return an offer of fewer samples, or the next test frames; None if no sample count fits."""
     weight, restart_s = model.weight(shot.frames), max(_RESTART_S, shot.start_s)
 
     def end_s(samples: int) -> float:
@@ -180,7 +210,8 @@ def _fewer_samples(shot: Shot, model: _Model, play: PlayQueue, left_s: float) ->
     comparable = sorted({one.samples for one in probes if one.frame in shot.finished}, reverse=True)
     best = next((one for one in comparable if end_s(one) <= _MOST * left_s), 0)
     offer = Finding(DeadlineState.OFFER, samples=best, offered_end_s=end_s(best)) if best else None
-    # The value must still fit after its test, or the search would chase the clock.
+    # The sample count must still fit after the time for its test, or the search would never catch
+    # up.
     tested = len(spread_frames(shot.frames)) / (len(shot.frames) * shot.rendered)
     testing = min(0.5, 2 * restart_s / left_s + tested / 2)
     wanted = _rounded(most_samples(_AIM * (1 - testing)) or most_samples(_MOST))

@@ -1,11 +1,12 @@
 """Count how much of the farm's time each person or project has had lately.
 
 An *account* is a person, or a project with an agreed share. Its *standing* is its machine time,
-divided by its weight and halved each day; the lowest standing is next.
+divided by its weight and halved each day. The account with the lowest standing is next.
 
-Somebody who was away would get the whole farm for a day that way. So no standing counts as more
-than `CREDIT_S` of a share below the *level*: the standing at which accounts get machines now.
-Urgent jobs do not raise the level, so their time is paid back in full.
+By that rule alone, somebody who was away would get the whole farm for a day. So standings have a
+floor. It lies `CREDIT_S` of an account's share of the machines below the *level*, which is the
+standing at which accounts get machines now. Urgent jobs do not raise the level, so their time is
+paid back in full.
 """
 
 from __future__ import annotations
@@ -20,15 +21,15 @@ from flamenco_p2p.rules.workers.machine_use import submitter_name
 HALF_LIFE_S: Final = 24 * 3600.0
 CREDIT_S: Final = 40 * 60.0
 SLACK_S: Final = 9.5 * 60.0
-"""A machine leaves its open file before a task would put its account this far ahead."""
+"""A machine changes to another account's job before its account would get this far ahead."""
 
 USUAL_PRIORITY: Final = 50
 SLOT_S: Final = 15 * 60
 HISTORY_S: Final = 4 * 24 * 3600
-"""Standings are counted again from the attempts of this time, in slots."""
+"""A recount of the used machine time reads the attempts of this period, in slots of `SLOT_S`."""
 
 _DECAY_EVERY_S: Final = 60.0
-_PROJECT: Final = "project "  # before the name of its account
+_PROJECT: Final = "project "  # This prefix tells a project's account from a person's.
 _MAX_DIGITS: Final = 9
 
 
@@ -43,7 +44,7 @@ def parse_amounts(text: str) -> dict[str, int]:
 
 
 def check_amounts(text: str) -> None:
-    """Raise `ValueError` unless each part of a text is another name with a number."""
+    """Raise `ValueError` unless a text lists distinct names, each followed by a number."""
     seen: set[str] = set()
     for part in filter(str.strip, text.replace(";", ",").split(",")):
         if not any(name and name[-1] not in "-." for name in parse_amounts(part)):
@@ -55,7 +56,7 @@ def check_amounts(text: str) -> None:
 
 
 def excess_note(agreed_shares: str) -> str:
-    """Say what applies if shares add up to more than the whole; else return ""."""
+    """Return a note on how agreed shares count if they add up to more than 100 %; else ""."""
     agreed = parse_amounts(agreed_shares)
     if (total := sum(agreed.values())) <= 100:
         return ""
@@ -67,7 +68,11 @@ def excess_note(agreed_shares: str) -> str:
 
 
 def account_of(person: str, project: str, agreed: Collection[str]) -> str:
-    """Return who pays for a job. `person`: USER@HOST. `agreed`: the names with a share."""
+    """Return the account that is charged for a job's machine time.
+
+    This is the project if it is among the names with an `agreed` share, and otherwise the person.
+    `person` has the form USER@HOST.
+    """
     project = project.strip().casefold()
     return _PROJECT + project if project and project in agreed else submitter_name(person)
 
@@ -88,8 +93,8 @@ def minutes_text(seconds: float) -> str:
 def weights(accounts: Collection[str], agreed: Mapping[str, int]) -> dict[str, float]:
     """Return the weights of the accounts that have work; their mean is 1.
 
-    Those without an agreed share divide what is left of 100. If nothing is, each one weighs as much
-    as the smallest share.
+    Accounts without an agreed share divide what is left of 100 %. If nothing is left, each of them
+    weighs as much as the smallest agreed share.
     """
     named = {one: agreed.get(one.removeprefix(_PROJECT)) for one in accounts}
     left, others = 100 - sum(agreed.values()), sum(share is None for share in named.values())
@@ -101,13 +106,17 @@ def weights(accounts: Collection[str], agreed: Mapping[str, int]) -> dict[str, f
 
 class Charge(NamedTuple):
     account: str
-    seconds: float  # of machine time
+    seconds: float
     is_urgent: bool
-    was_next: bool  # it got a machine because it was its turn
+    # True if the account got a machine because it was its turn, and not for a small job.
+    was_next: bool
 
 
 class Ledger:
-    """The standings of all accounts. `used_s`: their plain machine time, halved each day."""
+    """Records how much machine time each account has used, to decide whose turn is next.
+
+    `used_s` is the time without weights. Like the standings, it is halved each day.
+    """
 
     def __init__(self, agreed: Mapping[str, int], now_s: float) -> None:
         self.agreed = agreed
@@ -119,16 +128,19 @@ class Ledger:
         self.decayed_s = now_s
 
     def standing(self, account: str) -> float:
-        """Return an account's standing, in seconds."""
+        """Return an account's recent machine time in seconds, weighted by its share."""
         return max(self._standings.get(account, 0.0), self._floor)
 
     def share_between(self, accounts: Collection[str]) -> None:
-        """Note which accounts have work."""
+        """Recompute the accounts' weights, as these are now the accounts that have work."""
         self.weights = weights(accounts, self.agreed)
         self._update_floor()
 
     def charge(self, charges: Iterable[Charge], machines: int, now_s: float) -> None:
-        """Add the machine time since the last call. `machines`: how many were at work."""
+        """Add the machine time that accounts have used since the last call.
+
+        `machines` is the number of machines that were at work.
+        """
         self._decay(now_s)
         self._machines = machines or self._machines
         rise, served = 0.0, []
@@ -142,7 +154,8 @@ class Ledger:
                 if was_next:
                     served.append(standing)
         self._next_level = max(served, default=self._next_level)
-        # Only as fast as standings rise: a debt stays if its account gets a machine meanwhile.
+        # The level rises no faster than the standings. Otherwise an account's debt would vanish as
+        # soon as that account got one machine.
         self._level = max(self._level, min(self._next_level, self._level + rise))
         self._update_floor()
 
@@ -163,7 +176,7 @@ class Ledger:
 
 
 class PastWork(NamedTuple):
-    """Attempts of a machine at one job that began in the same slot, and ended in the same one."""
+    """The sum of one machine's attempts at one job that began and ended in the same time slots."""
 
     machine: bytes
     account: str
@@ -174,7 +187,7 @@ class PastWork(NamedTuple):
 
 
 def recount(past: Iterable[PastWork], agreed: Mapping[str, int], now_s: float) -> Ledger:
-    """Return the ledger that follows from past attempts; its clock ends at `now_s`."""
+    """Rebuild the ledger of used machine time from past attempts, up to `now_s`."""
     seconds = defaultdict[int, dict[tuple[str, bool], float]](lambda: defaultdict(float))
     machines, begun = defaultdict[int, set[bytes]](set), set[tuple[int, str]]()
     for one in past:

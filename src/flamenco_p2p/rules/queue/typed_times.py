@@ -40,7 +40,11 @@ def _later_time(text: str, now: datetime, unset: str, past: datetime) -> datetim
 
 
 def read_time(text: str, now: datetime) -> datetime:
-    """Return the next "20:00" or "8pm", a day with a time, or the end of a duration."""
+    """Return the instant that a typed time means.
+
+    The text is a time of day such as "20:00" or "8pm", which means its next occurrence, or a day
+    with a time, or a duration from now.
+    """
     iso = _as_iso(text, now)
     with suppress(ValueError):
         if ":" in iso and (at := time.fromisoformat(iso)).tzinfo is None:
@@ -62,7 +66,7 @@ def read_time(text: str, now: datetime) -> datetime:
 
 
 def _as_iso(text: str, now: datetime) -> str:
-    """Return "tomorrow 8pm" as "2030-12-24 20:00"."""
+    """Rewrite a typed time in ISO form, such as "tomorrow 8pm" as "2030-12-24 20:00"."""
     day, text = _NAMED_DAY.search(text), _NAMED_DAY.sub("", text, count=1).strip()
     text = _DOT_IN_TIME.sub(r"\1:", _NAMED_TIMES.get(text.lower(), text))
     if found := _TWELVE_HOURS.search(text):

@@ -1,7 +1,7 @@
-"""Decide whether a job waits for others or for a time, and say so.
+"""Decide whether a job waits for other jobs or for a time, and word the reason.
 
-Nothing of this is stored: it follows from the job's conditions and the status of the other jobs. So
-a job waits again if one of those is requeued.
+Waiting is not stored: it follows from the job's conditions and the status of the other jobs. So a
+job waits again if a job that it depends on is requeued.
 """
 
 from __future__ import annotations
@@ -26,14 +26,15 @@ _STANDSTILLS: Final = {
     JobStatus.PAUSE_REQUESTED: ("", "Resume"),
 }
 
-Frames = Mapping[int, Sequence[int]]  # by the number of a task
+Frames = Mapping[int, Sequence[int]]  # This maps task numbers to their frames.
 
 
 class Unfinished(NamedTuple):
     name: str
-    trouble: str = ""  # why this job will not complete by itself
-    action: str = ""  # what people can do so that it continues
-    pause: str = "is paused"  # what is said of it if it needs an action, but has no trouble
+    trouble: str = ""  # This says why the job will not complete by itself.
+    action: str = ""  # This says what people can do so that the job continues.
+    # These words describe a job that has no `trouble`, but needs a person's `action`.
+    pause: str = "is paused"
 
     @classmethod
     def of(
@@ -58,7 +59,10 @@ def must_wait(conditions: Conditions, unfinished: Mapping[JobId, Unfinished], no
 
 
 def combine(submitted: ConditionsChange, of_job_type: ConditionsChange) -> ConditionsChange:
-    """Return a new job's conditions: all dependencies and limits; otherwise the submitter's win."""
+    """Combine the conditions that the submitter and the job type have set for a new job.
+
+    Dependencies and limits of both apply. For other conditions, the submitter's value wins.
+    """
     by_job = {one.job: one for one in (*(of_job_type.after or ()), *(submitted.after or ()))}
     return ConditionsChange(
         after=tuple(by_job.values()) or None,
@@ -74,7 +78,11 @@ def dependency_reason(
     unfinished: Mapping[JobId, Unfinished],
     circle: Sequence[JobDependency],
 ) -> Reason:
-    """`unmet`: the dependencies that a job waits for; `circle`: the circular ones."""
+    """Return why a job waits for other jobs, in words for people.
+
+    `unmet` are the dependencies that the job waits for. `circle` are those among them that wait for
+    this job in turn.
+    """
 
     def names(some: Iterable[JobDependency]) -> str:
         return join_names([f"“{unfinished[one.job].name}”" for one in some])
@@ -97,7 +105,7 @@ def dependency_reason(
 
 
 def with_cause(reason: Reason, earlier: Iterable[Unfinished]) -> Reason:
-    """Add the first of the jobs before a waiting one that will not go on by itself."""
+    """Extend a job's reason for waiting by the first `earlier` job that needs a person's action."""
     cause = next((one for one in earlier if one.action), None)
     if cause is None:
         return reason
@@ -110,7 +118,11 @@ def start_reason(start: datetime, now: datetime) -> Reason:
 
 
 def limit_reason(name: str, most: int, holders: Sequence[str | None] = ()) -> Reason:
-    """`name`: "" for the job's own limit. `holders`: jobs that use it; None for this one."""
+    """Return the reason for a job that waits because a limit of `most` machines is reached.
+
+    `name` is "" for the job's own limit. `holders` are the titles of the jobs that use up the
+    limit, with None for the waiting job itself.
+    """
     machines = count_noun(most, "machine")
     if not name:
         return Reason(Code.LIMIT, f"It is limited to {machines}.")
@@ -127,7 +139,10 @@ def limit_reason(name: str, most: int, holders: Sequence[str | None] = ()) -> Re
 
 
 def time_text(instant: datetime, now: datetime) -> str:
-    """Return "20:00", "20:00 tomorrow" or "20:00 on Monday". Both are in the same time zone."""
+    """Word an instant as "20:00", "20:00 tomorrow" or "20:00 on Monday".
+
+    `instant` and `now` must be in the same time zone.
+    """
     days = (instant.date() - now.date()).days
     day = DAY_NAMES[instant.weekday()] if 0 < days < len(DAY_NAMES) else instant.date().isoformat()
     return f"{instant:%H:%M}" + {0: "", 1: " tomorrow"}.get(days, f" on {day}")
@@ -156,17 +171,22 @@ class FrameMakers:
                 self._makers[frame].append(no)
 
     def of(self, frames: Sequence[int]) -> set[int] | None:
-        """Return the tasks that a task with these frames waits for; None: the whole job."""
+        """Return the numbers of the tasks that render these frames.
+
+        Returns None if there are no frames, or if no task renders one of them. A dependent task
+        must then wait for the whole job.
+        """
         if not frames or any(frame not in self._makers for frame in frames):
             return None
         return {maker for frame in frames for maker in self._makers[frame]}
 
 
 class FrameGate:
-    """The tasks of a job that wait for frames of another one. `done`: its completed tasks.
+    """Decides which tasks of a job may start while it follows another job frame by frame.
 
-    A task waits for the tasks of the other job that have one of its frames. If it has no frames, or
-    one that the other job lacks, it waits for that whole job.
+    A task waits for those tasks of the other job that render one of its frames. If it has no
+    frames, or a frame that the other job lacks, it waits for that whole job. `done` are the
+    completed tasks of the other job.
     """
 
     def __init__(self, own: Frames, other: Frames, done: Iterable[int]) -> None:
@@ -182,7 +202,7 @@ class FrameGate:
         return no in self._needs and self._needs[no] <= self._done
 
     def update(self, other_no: int, *, is_done: bool) -> Sequence[int]:
-        """Note the state of a task of the other job; return the tasks that it may have freed."""
+        """Note whether a task of the awaited job is done; return the tasks that may be free now."""
         if not is_done:
             self._done.discard(other_no)
             return ()
