@@ -34,7 +34,7 @@ _LEAST_WAITING: Final = 1 / 3
 """Cycles shares a card only if preparing and saving take more than this part of a frame."""
 
 _STARTS_BEFORE_TRIAL: Final = 20
-"""More Blenders are only tried once a job has run here for this many times a Blender's start-up.
+"""A card only gets more Blenders once the job has run here for this many times their start-up.
 
 A worker does not know how much work is left. If the job ends while a further Blender starts, it
 waits for that Blender's first frame, and so loses at most a twentieth of its time.
