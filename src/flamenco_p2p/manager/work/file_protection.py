@@ -102,10 +102,10 @@ class FileProtection(_Protector):
                 async with background(self._keep_alive(lease)), self._turns[worker]:
                     await self._protect(lease, assignment)
         except (NotProtected, NotAnswering) as error:
-            if self._is_held(lease):
+            if self._is_still_leased(lease):
                 await self._take_back(lease, str(error))
             return False
-        return self._is_held(lease)
+        return self._is_still_leased(lease)
 
     async def claim_results(self, worker: WorkerId, task: TaskKey) -> None:
         """Record the files of a completed task as the farm's, so that they need no backup later.
@@ -130,7 +130,7 @@ class FileProtection(_Protector):
             kept = Notice(remarks.SET_ASIDE, {"path": str(backup)})
             self._logs.append_buffered(lease.task, log_note(str(kept)))
         states = await states_of(files.paths)
-        if self._is_held(lease):
+        if self._is_still_leased(lease):
             self._protected[lease.task] = states
             if files.are_saved_last:
                 self._saved_last.add(lease.task)
@@ -142,7 +142,7 @@ class FileProtection(_Protector):
             lease.last_report_ms = clock.now_ms()
             self._live_state.mark_seen(lease.worker, clock.now_ms())
 
-    def _is_held(self, lease: Claim) -> bool:
+    def _is_still_leased(self, lease: Claim) -> bool:
         return self._claims.lease_of(lease.worker, lease.task) is lease
 
     async def _take_back(self, lease: Claim, why: str) -> None:

@@ -20,7 +20,7 @@ from flamenco_p2p.rules.plan.pace import NOTICEABLE_S, UNKNOWN_PACE, Pace, measu
 
 # A Blender loses its reserved tasks if it takes none of them for this long.
 PATIENCE_S: Final = 3.0
-_FEW: Final = 50
+_MOST_HANDLED_SINGLY: Final = 50
 
 Position = tuple[int, int]  # A task's position in the queue is (-priority, number).
 
@@ -76,7 +76,7 @@ class Tasks:
         return bisect_left(range(len(self) - at), True, key=is_after_gap)
 
     def add(self, tasks: Collection[Position]) -> None:
-        if len(tasks) > _FEW:
+        if len(tasks) > _MOST_HANDLED_SINGLY:
             self.ordered = sorted({*self.ordered, *tasks}, key=self._key)
             return
         for task in tasks:
@@ -92,7 +92,7 @@ class Tasks:
 
     def take_out(self, tasks: Collection[Position]) -> list[Position]:
         """Remove the given tasks, and return those that were present."""
-        if len(tasks) <= _FEW:
+        if len(tasks) <= _MOST_HANDLED_SINGLY:
             return [self.cut(task)[0] for task in tasks if task in self]
         wanted = {*tasks}
         taken = [task for task in self.ordered if task in wanted]
@@ -101,7 +101,7 @@ class Tasks:
 
 
 class _Given(NamedTuple):
-    seconds: float
+    expected_s: float
     is_rendered: bool
 
 
@@ -145,7 +145,7 @@ class Run:
 
         If the tasks are overdue, they are expected to take as long again as they are late.
         """
-        expected_s = sum(one.seconds for one in self.given.values())
+        expected_s = sum(one.expected_s for one in self.given.values())
         return abs(self.given_since_s + expected_s - now_s) if self.given else 0.0
 
 

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from flamenco_p2p.rules.plan.pace import NOTICEABLE_S, UNKNOWN_PACE, Pace
 from flamenco_p2p.rules.plan.runs import BlenderId, Choice, Reason, Run, Runs, Tasks
 
-_HALVINGS: Final = 14
+_BISECTION_STEPS: Final = 14
 
 
 class _Renderer(NamedTuple):
@@ -112,7 +112,7 @@ def _soonest_plan(ends: Sequence[_FarEnd], helpers: Sequence[_Renderer]) -> dict
     """
     too_short_s, enough_s = 0.0, max(end.alone_s for end in ends) - NOTICEABLE_S
     best = _plan_within(enough_s, ends, helpers) or {}
-    for _ in range(_HALVINGS if best else 0):
+    for _ in range(_BISECTION_STEPS if best else 0):
         seconds = (too_short_s + enough_s) / 2
         if (plan := _plan_within(seconds, ends, helpers)) is None:
             too_short_s = seconds
