@@ -114,7 +114,7 @@ class GivingWay:
         self._wake = asyncio.Event()
         self._looking = asyncio.Lock()
         self._has_looked = asyncio.Event()
-        self._is_known = False  # True once the worker has signed on, so the farm accepts reports.
+        self._is_signed_on = False
         self._reported: Availability | None = None
         self.settings = UseSettings()
         self.judgement = Judgement()
@@ -149,7 +149,7 @@ class GivingWay:
     async def introduce(self) -> None:
         """Tell the farm after a sign-on for whom this machine renders; it may be another farm."""
         if self._sensor is not None:
-            self._is_known, self._reported = True, None
+            self._is_signed_on, self._reported = True, None
             await self.look()
             await self._report()
 
@@ -227,7 +227,7 @@ class GivingWay:
             person=self._person,
             held=tuple(sorted(filter(None, held))),
         )
-        if self._is_known and availability != self._reported:
+        if self._is_signed_on and availability != self._reported:
             self._reported = availability  # Set this first: `report_again` may reset it meanwhile.
             try:
                 await self._farm.report_availability(availability)

@@ -33,8 +33,8 @@ _WHITE: Final = 230
 _SAME_SHAPES: Final = 0.6
 _SMOOTH: Final = 0.3
 
-_NOISE: Final = 3.0  # Graphics cards and processors differ by less, on a scale to 255.
-_FEW: Final = 0.0001  # A sound scene may itself have up to this share of NaN pixels.
+_DEVICE_NOISE: Final = 3.0  # Graphics cards and processors differ by less, on a scale to 255.
+_HARMLESS_NAN_SHARE: Final = 0.0001  # A sound scene may itself have up to this share of NaN pixels.
 
 BAD_FRAMES: Final = 2
 """A worker that has made this many bad frames of a job gets no more of its tasks."""
@@ -190,12 +190,14 @@ def errors_have_spoilt(with_errors: FrameLook, without: FrameLook) -> bool:
     Neighbouring frames cannot decide this: a scene that lacks its data may stand still, and the
     wrong picture then fits best.
     """
-    is_sound = not is_black(without) and without.invalid <= with_errors.invalid + _FEW
+    is_sound = (
+        not is_black(without) and without.invalid <= with_errors.invalid + _HARMLESS_NAN_SHARE
+    )
     return is_sound and not _are_same(with_errors, without)
 
 
 def _are_same(one: FrameLook, other: FrameLook) -> bool:
-    return one.size == other.size and max(band_differences(one, other)) < _NOISE
+    return one.size == other.size and max(band_differences(one, other)) < _DEVICE_NOISE
 
 
 def choose_picture(
@@ -211,7 +213,7 @@ def choose_picture(
     A faulty machine may make the same garbage each time. So the neighbours from third machines
     (`by_others`) count most, and then those from the picture's own machine.
     """
-    if abs(first.invalid - second.invalid) > _FEW:
+    if abs(first.invalid - second.invalid) > _HARMLESS_NAN_SHARE:
         return Choice.FIRST if first.invalid < second.invalid else Choice.SECOND
     if _are_same(first, second):
         return Choice.SAME

@@ -90,7 +90,7 @@ class Holds:
 
     def __init__(self) -> None:
         self.known = 0
-        self._has_all = False  # True if every held frame is known and has a task of its own.
+        self._knows_all_held = False  # True if every held frame is known and has a task of its own.
         self._hold_of: dict[int, _Hold] = {}  # The keys are task numbers.
         # The tasks of a hold are in frame order.
         self._tasks: dict[_Hold, dict[int, Position]] = {}
@@ -102,9 +102,9 @@ class Holds:
         self.known, self._hold_of, self._tasks = report.found, {}, {}
         pictures = _Pictures(report)
         in_spans = sum(last - first for first, last in report.spans)
-        self._has_all = in_spans + len(report.repeats) >= report.found
+        self._knows_all_held = in_spans + len(report.repeats) >= report.found
         for frames, position in sorted(tasks):
-            self._has_all &= len(frames) == 1
+            self._knows_all_held &= len(frames) == 1
             if hold := pictures.of(frames):
                 self._hold_of[position[1]] = hold
                 self._tasks.setdefault(hold, {})[position[1]] = position
@@ -119,7 +119,7 @@ class Holds:
     def count_finished(self) -> int:
         """Return how many held frames are finished, as copies or not; 0 if that is unknown."""
         left = sum(len(tasks) - 1 for tasks in self._tasks.values() if tasks)
-        return self.known - left if self._has_all else 0
+        return self.known - left if self._knows_all_held else 0
 
     def copies_for(self, worker: WorkerId, task: int) -> list[Position]:
         """Return all tasks in the hold of `task`; [] if the worker keeps failing to copy frames."""

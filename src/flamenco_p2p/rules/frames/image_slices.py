@@ -26,13 +26,13 @@ LONGEST_S: Final = 30.0
 """The longest time for a range. It limits the wait for updates and the cost of a lost machine."""
 
 # `LONGEST_S` never cuts a range below this many slices, as fewer rows would be mostly margin.
-_FEWEST_OF_LONG: Final = 4
+_FEWEST_SLOW_SLICES: Final = 4
 # A machine gets only this part of its share at once, as later slices may be harder.
-_OF_SHARE: Final = 0.55
+_PART_OF_SHARE: Final = 0.55
 # A range below this part of a machine's work so far costs more overhead than it balances.
 _SMALLEST_PART: Final = 0.5
 # A range grows by at most this factor, as the last one may have been unusually easy.
-_GROWTH: Final = 16
+_MAX_GROWTH: Final = 16
 _CLEARLY_FASTER: Final = 1.15
 
 
@@ -95,9 +95,13 @@ def range_size(
         return 1
     speed, *speeds = _speeds([own, *(one or own for one in others)])
     share = (waiting + begun) * speed / (speed + sum(speeds))
-    size = max(share * _OF_SHARE, min(share, max(speed * SHORTEST_S, own.slices * _SMALLEST_PART)))
-    longest = max(_FEWEST_OF_LONG, speed * LONGEST_S)
-    return max(1, round(min(size, waiting, longest, max(_GROWTH * own.last, speed * SHORTEST_S))))
+    size = max(
+        share * _PART_OF_SHARE, min(share, max(speed * SHORTEST_S, own.slices * _SMALLEST_PART))
+    )
+    longest = max(_FEWEST_SLOW_SLICES, speed * LONGEST_S)
+    return max(
+        1, round(min(size, waiting, longest, max(_MAX_GROWTH * own.last, speed * SHORTEST_S)))
+    )
 
 
 def patience_s(own: RangeTimes | None, others: Collection[RangeTimes], *, left: int) -> float:

@@ -19,8 +19,8 @@ from flamenco_p2p.rules.frames.frame_faults import FrameLook
 
 _REACH: Final = 2  # A frame's neighbours may be this many frame steps away.
 _FAR_REACH: Final = 4
-_LONGEST_END: Final = 300  # A longer run of black frames at the end of a job is not suspected.
-_TOLERANCE: Final = 2.0  # Distant neighbours may differ this many times as much as near ones.
+_LONGEST_BLACK_END: Final = 300  # More black frames at the end of a job are not suspected.
+_FAR_TOLERANCE: Final = 2.0  # Distant neighbours may differ this many times as much as near ones.
 _NOBODY: Final = WorkerId(b"")
 
 
@@ -150,7 +150,7 @@ class SuspiciousFrames:
         is_usual = 2 * self._sizes[seen.look.size] > len(self.frames)
         look = seen.look._replace(size=(0, 0)) if is_usual else seen.look
         fault = rules.find_fault(look, *self._nearest(frame)) or rules.find_fault(
-            look, *self._independent(frame), _TOLERANCE
+            look, *self._independent(frame), _FAR_TOLERANCE
         )
         if not fault and self._has_black_end(frame):
             fault = "black"
@@ -174,9 +174,9 @@ class SuspiciousFrames:
 
         for outer in (0, 1):
             sides = self._sides(frame)
-            end = list(islice(sides[outer], _LONGEST_END + 1))
-            if len(end) <= _LONGEST_END and all(map(is_alike, end)):
-                others = dropwhile(is_alike, islice(sides[1 - outer], _LONGEST_END))
+            end = list(islice(sides[outer], _LONGEST_BLACK_END + 1))
+            if len(end) <= _LONGEST_BLACK_END and all(map(is_alike, end)):
+                others = dropwhile(is_alike, islice(sides[1 - outer], _LONGEST_BLACK_END))
                 near = [self.frames[one] for one in islice(others, 2)]
                 is_elsewhere = bool(near) and near[0].worker != seen.worker
                 if is_elsewhere and rules.is_suddenly_black(seen.look, [one.look for one in near]):

@@ -83,7 +83,7 @@ class ObservedReads:
         """Return the reads for a task's report, with paths that are valid for the artist."""
         reads = []
         for (path, _), read in self.found.items():
-            if folders and _is_of_node(path, folders) and not _is_copy(path, folders):
+            if folders and _is_in_node_folder(path, folders) and not _is_copy(path, folders):
                 continue
             # A server path keeps its leading backslashes, as "//" means relative to the .blend.
             shown = path[:2] + path[2:].replace(os.sep, "/")
@@ -114,7 +114,7 @@ class ObservedReads:
                     one for one in found or () if not Path(path + one[len(own) :]).exists()
                 ]
                 unknown += [f"{own}/{pattern}".rstrip("/")] if found is None and is_observed else ()
-            elif is_observed and not _is_of_node(path, folders):
+            elif is_observed and not _is_in_node_folder(path, folders):
                 folder, name = (own, "") if pattern else split(own)
                 place = origins.places.get(folder, "\0")
                 if origins.not_copied(own, pattern) or Path(folders.checkout, place, name).exists():
@@ -141,7 +141,7 @@ def _is_copy(path: str, folders: TaskFolders) -> bool:
     return PurePath(path).is_relative_to(PurePath(folders.checkout).parent.parent)
 
 
-def _is_of_node(path: str, folders: TaskFolders) -> bool:
+def _is_in_node_folder(path: str, folders: TaskFolders) -> bool:
     return PurePath(path).is_relative_to(PurePath(folders.outputs).parent.parent)
 
 

@@ -16,7 +16,7 @@ from typing import Final
 log = logging.getLogger(__name__)
 
 _LIMIT_S: Final = 60.0
-_ROWS: Final = 64  # Only this many rows are read at once, as large frames need much memory.
+_ROWS_AT_ONCE: Final = 64  # Reading a large frame whole would need much memory.
 _HALF, _FLOAT = 1, 2
 
 
@@ -50,8 +50,8 @@ def _read(path: str) -> float:
     pixel_type, window = colours[names[0]], header["dataWindow"]
     dtype = types[int(pixel_type.v)]
     invalid = total = 0
-    for first in range(window.min.y, window.max.y + 1, _ROWS):
-        last = min(first + _ROWS - 1, window.max.y)
+    for first in range(window.min.y, window.max.y + 1, _ROWS_AT_ONCE):
+        last = min(first + _ROWS_AT_ONCE - 1, window.max.y)
         for channel in file.channels(names, pixel_type, first, last):
             values = np.frombuffer(channel, dtype)
             invalid += int(np.isnan(values).sum())

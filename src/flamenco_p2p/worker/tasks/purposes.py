@@ -48,7 +48,7 @@ LAST_FRAME_S: Final = 1.0
 """How long a batch that ends early waits for its present frame."""
 
 # The limit is in characters. A report contains the remarks four times, and must fit into a request.
-_MOST_REMARKS: Final = 16 * 1024
+_MAX_REMARK_CHARS: Final = 16 * 1024
 
 # At least this overhead is added to each compared frame, so very short frames promise less gain.
 _BETWEEN_FRAMES_S: Final = 0.03
@@ -184,7 +184,10 @@ class Batch(Purpose, CommandContext):
         """Record the present frame as finished, and begin the next. Raises `CommandFailed`."""
         if not paths or sum(len(one.paths) for one in self._finished) + len(paths) > MAX_AT_ONCE:
             raise CommandFailed(f"It has made {len(paths)} files.")
-        if sum(len(str(each)) for one in self._finished for each in one.remarks) > _MOST_REMARKS:
+        if (
+            sum(len(str(each)) for one in self._finished for each in one.remarks)
+            > _MAX_REMARK_CHARS
+        ):
             raise CommandFailed("The frames before have many remarks.")
         self._present.paths = [task_files.real_names(path) for path in paths]
         self._present.holds, self.holds = self.holds, HoldReport()

@@ -58,7 +58,7 @@ PLATFORM: Final = "windows" if sys.platform == "win32" else sys.platform
 
 _PROGRAM: Final = str(Path(__file__).parents[2])
 
-_LARGEST: Final = (1920, 1080)  # Managers store no larger previews.
+_MAX_PREVIEW_SIZE: Final = (1920, 1080)  # Managers store no larger previews.
 _QUALITY: Final = 85
 _THUMBNAIL_QUALITY: Final = 72
 _MAX_WAITING: Final = 1000
@@ -363,7 +363,7 @@ async def _try(upload: Awaitable[None]) -> None:
 def _read_range(path: Path, shown: previews.ShownRange) -> bytes:
     try:
         with Image.open(path, formats=("JPEG",)) as picture:
-            return previews.range_picture(picture, shown, _LARGEST)
+            return previews.range_picture(picture, shown, _MAX_PREVIEW_SIZE)
     finally:
         path.unlink(missing_ok=True)
 
@@ -398,9 +398,9 @@ def make_thumbnail_and_preview(path: Path, invalid: float = 0.0) -> PreviewImage
     try:
         with Image.open(path, formats=IMAGE_FORMATS) as image:
             size = image.size
-            image.draft("RGB", _LARGEST)
+            image.draft("RGB", _MAX_PREVIEW_SIZE)
             large = _on_black(image)
-            large.thumbnail(_LARGEST, reducing_gap=1.0)
+            large.thumbnail(_MAX_PREVIEW_SIZE, reducing_gap=1.0)
             thumbnail = large.copy()
             thumbnail.thumbnail(previews.THUMBNAIL_SIZE, reducing_gap=1.0)
             look = previews.format_look(previews.look_at(thumbnail.convert("RGB"), size, invalid))

@@ -51,7 +51,7 @@ TURN_WITHIN_S: Final = 5.0
 """How long a reserved task waits for the previous task's programs before it is given up."""
 
 DRIVE_PATIENCE_S: Final = 15.0  # A file server may be restarting, or waking its disks.
-_MOST_BEGINNINGS: Final = 2
+_MAX_STARTS: Final = 2
 """A task fails after so many starts, or one that crashes this machine would come back forever."""
 
 _SERIES: Final = re.compile(r"([0-9]+)\.([0-9]+)")
@@ -255,8 +255,8 @@ class TaskRun:
         return why
 
     async def _execute(self) -> CommandFailed | None:
-        if self.commands.times_begun > _MOST_BEGINNINGS:
-            return CommandFailed(Notice(errors.ENDS_PROGRAM, {"times": _MOST_BEGINNINGS}))
+        if self.commands.times_begun > _MAX_STARTS:
+            return CommandFailed(Notice(errors.ENDS_PROGRAM, {"times": _MAX_STARTS}))
         await task_files.require_shared_folders(self.task, self.file_provider)
         return await self.purpose.execute()
 

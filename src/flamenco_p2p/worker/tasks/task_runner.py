@@ -124,7 +124,7 @@ class TaskRunner:
             _purpose_of, self._programs_ended, self._commands_ended, self._card,
         )  # fmt: skip
 
-    def _hold(self, run: TaskRun, running: asyncio.Task[bool]) -> None:
+    def _track(self, run: TaskRun, running: asyncio.Task[bool]) -> None:
         self._runs[run] = running
         running.add_done_callback(lambda _: self._runs.pop(run))
 
@@ -229,7 +229,7 @@ class TaskRunner:
             # If the same attempt now has other commands, its frames so far must not be reported.
             self.drop_reserved(keeps_results=not reserved or reserved.task.attempt != task.attempt)
             self._present = run = self._new_run(TaskRun, task, self.slot)
-            self._hold(run, self._group.create_task(self._run_in_first_slot(run)))
+            self._track(run, self._group.create_task(self._run_in_first_slot(run)))
         self._begin_beside(task.uuid)
 
     def cancel(self) -> None:
@@ -265,7 +265,7 @@ class TaskRunner:
         before = self._present
         if is_copied and only_renders and before and not before.purpose.has_left_frames:
             run = self._new_run(ReservedRun, task, self.slot)
-            self._hold(run, self._group.create_task(self._run_reserved(run, before)))
+            self._track(run, self._group.create_task(self._run_reserved(run, before)))
 
     async def _run_reserved(self, run: ReservedRun, before: TaskRun) -> bool:
         if before.programs_have_ended:
@@ -341,7 +341,7 @@ class TaskRunner:
         log.info("task %s (%s), beside others", task.name, task.uuid)
         run = self._new_run(TaskRun, task, slot)
         async with background(self._watch(run)) as together:
-            self._hold(run, running := together.create_task(self._run_and_report(run)))
+            self._track(run, running := together.create_task(self._run_and_report(run)))
             await asyncio.wait([running])
         return not running.cancelled() and running.result()
 
