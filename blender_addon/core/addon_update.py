@@ -52,12 +52,12 @@ def update(client: FarmClient, folder: Path = FOLDER) -> None:
     """
     if folder.is_symlink():
         raise FarmError(f"The add-on's folder is a link to {folder.resolve()}.", "Update it there.")
-    archive, new = _download(client), _beside(folder, "new")
+    archive, new = _download(client), _hidden_sibling(folder, "new")
     try:
         _unpack(archive, new)
         _copy_own_files(folder, new)
         discard_old(folder)
-        _exchange(folder, new, _beside(folder, "old"))
+        _exchange(folder, new, _hidden_sibling(folder, "old"))
     except OSError as error:
         raise FarmError(
             f"The add-on in {folder} cannot be replaced: {error.strerror or error}.",
@@ -69,12 +69,12 @@ def update(client: FarmClient, folder: Path = FOLDER) -> None:
 
 def undo(folder: Path = FOLDER) -> None:
     """Bring back the add-on that `update` has replaced. Raises `OSError`."""
-    _exchange(folder, _beside(folder, "old"), _beside(folder, "new"))
-    _delete(_beside(folder, "new"))
+    _exchange(folder, _hidden_sibling(folder, "old"), _hidden_sibling(folder, "new"))
+    _delete(_hidden_sibling(folder, "new"))
 
 
 def discard_old(folder: Path = FOLDER) -> None:
-    _delete(_beside(folder, "old"))
+    _delete(_hidden_sibling(folder, "old"))
 
 
 def _delete(copy: Path) -> None:
@@ -85,7 +85,7 @@ def _delete(copy: Path) -> None:
     delete_tree(copy, ignore_errors=True, has_other_record=True)
 
 
-def _beside(folder: Path, kind: str) -> Path:
+def _hidden_sibling(folder: Path, kind: str) -> Path:
     """Return the path for a hidden copy of the add-on, beside the add-on's folder.
 
     The name begins with a dot, so that Blender does not load the copy as a second add-on.

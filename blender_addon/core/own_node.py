@@ -83,7 +83,7 @@ def read_setup(blender: str = "", environ: Mapping[str, str] = os.environ) -> Se
 def _download(blender: str, environ: Mapping[str, str]) -> tuple[Path | None, Obstacle | None]:
     """Return the node's download that the add-on carries, or else the reason why it is unusable."""
     download, system = own_program.carried(), _SYSTEMS.get(sys.platform, sys.platform)
-    if store := _store(blender, environ):
+    if store := _confining_app_store(blender, environ):
         return None, Obstacle(
             f"Blender from {store} cannot start a node.", "Use Blender from blender.org."
         )
@@ -98,7 +98,7 @@ def _download(blender: str, environ: Mapping[str, str]) -> tuple[Path | None, Ob
     return download, None
 
 
-def _store(blender: str, environ: Mapping[str, str]) -> str:
+def _confining_app_store(blender: str, environ: Mapping[str, str]) -> str:
     """Return the name of the app store whose sandbox confines this Blender, or "".
 
     A node that such a Blender starts would be confined to the sandbox, too.

@@ -57,7 +57,7 @@ _COMMITTED = "/flamenco_p2p/committed.txt"
 _DAMAGED = (zipfile.BadZipFile, tarfile.TarError, zlib.error, EOFError, ValueError)
 _INSTALLER = "/flamenco_p2p/distribution/installer.py"
 ABANDONED_AFTER_S = 3600.0
-_told: set[Path] = set()
+_noted_folders: set[Path] = set()
 
 
 class NotRemoved(FarmError):
@@ -78,11 +78,11 @@ def carried() -> Path | None:
 
 def note_addon(environ: Mapping[str, str]) -> None:
     """Record the add-on's folder, so that a node that came with it notices the add-on's removal."""
-    if (programs := programs_folder(environ)) in _told or not programs_in(programs):
+    if (programs := programs_folder(environ)) in _noted_folders or not programs_in(programs):
         return
     # The folder is noted only once, since a later note could be left behind after the node's
     # removal.
-    _told.add(programs)
+    _noted_folders.add(programs)
     if program_from_addon(environ, data_folders(environ)) is not None:
         with suppress(OSError):  # The node also finds most add-ons without the note.
             note_addon_folder(environ, CARRIED.parent)

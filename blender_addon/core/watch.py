@@ -309,7 +309,7 @@ class Watch:
         rows[MAX_JOBS:] = [
             row
             for row in rows[MAX_JOBS:]
-            if any(map(_matters, row))
+            if any(map(_is_unfinished_or_holds_up_others, row))
             or row[0].id == main_id
             or (is_same and before.job(row[0].id))
         ]
@@ -366,9 +366,9 @@ class Watch:
             return jobs
         self._compared_ends = ends
         for at, job in enumerate(jobs):
-            if (job.id == main_id or job.awaits_approval) and _is_small(job):
-                found[at] = _compared(client, job)
-        done = {one.id for one in jobs if one.status == "completed" and _is_small(one)}
+            if (job.id == main_id or job.awaits_approval) and _can_check_changes(job):
+                found[at] = _with_checked_files(client, job)
+        done = {one.id for one in jobs if one.status == "completed" and _can_check_changes(one)}
         known, self._versions_asked = done & self._versions_asked, done
         found = [_with_version(client, one) if one.id in known else one for one in found]
         self.compared_s, took_s = began_s, time.monotonic() - began_s
@@ -455,7 +455,7 @@ def _is_arriving(job: Job) -> bool:
     return job.status == "completed" and job.undelivered > 0 and not job.about("delivery")
 
 
-def _matters(job: Job) -> bool:
+def _is_unfinished_or_holds_up_others(job: Job) -> bool:
     return not job.has_ended or any(one.code == HOLDS_UP for one in job.notices)
 
 
@@ -497,11 +497,11 @@ def _row(client: FarmClient, jobs: list[Job], known: Job | None, *, is_main: boo
     return replace(row, picture=_picture(client, shown, known)) if is_main else row
 
 
-def _is_small(job: Job) -> bool:
+def _can_check_changes(job: Job) -> bool:
     return not (job.members or (job.has_ended and job.total > MAX_RESULTS))
 
 
-def _compared(client: FarmClient, job: Job) -> Job:
+def _with_checked_files(client: FarmClient, job: Job) -> Job:
     """Note on a job whether its files have changed, or else why that cannot be checked."""
     try:
         return client.with_changes(job)

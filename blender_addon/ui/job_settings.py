@@ -49,7 +49,7 @@ _NUMBERS = {"int32": (props.IntProperty, int), "float": (props.FloatProperty, fl
 _LIMITS = ("min", "max", "soft_min", "soft_max")
 _WHOLE_NUMBERS = ("step", "precision")  # A float property takes these arguments as integers.
 
-_group = None  # This is the registered `PropertyGroup` class that has the settings.
+_registered_class = None
 _type = None  # This is the job type whose settings are registered.
 # For each scene name, this has the texts that the panel shows, by setting.
 _shown: dict[str, dict[str, str]] = {}
@@ -108,7 +108,7 @@ def chosen_values(scene, job_type):
 
 def _register_properties(job_type):
     """Register a job type's settings as properties, without limits that Blender rejects."""
-    global _group, _type
+    global _registered_class, _type
     unregister_properties()
     for limited in (True, False):
         members = {"__annotations__": _properties(job_type, limited=limited)}
@@ -121,7 +121,7 @@ def _register_properties(job_type):
             continue  # Blender has rejected the limits, so the next round leaves them out.
         break
     setattr(bpy.types.Scene, NAME, props.PointerProperty(type=group))
-    _group, _type = group, job_type
+    _registered_class, _type = group, job_type
 
 
 def _properties(job_type, *, limited):
@@ -200,11 +200,11 @@ def _shown_getter(key):
 
 
 def unregister_properties():
-    global _group, _type
-    if _group is not None:
+    global _registered_class, _type
+    if _registered_class is not None:
         delattr(bpy.types.Scene, NAME)
-        bpy.utils.unregister_class(_group)
-    _group = _type = None
+        bpy.utils.unregister_class(_registered_class)
+    _registered_class = _type = None
 
 
 def has_scene_output(job_type):

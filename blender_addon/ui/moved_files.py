@@ -25,11 +25,11 @@ def point_to(places):
         if new := places.get(_absolute(old := getattr(owner, name))):
             # Setting `filepath` would reload the image, and lose what was painted on it.
             is_kept = isinstance(owner, bpy.types.Image) and (owner.is_dirty or owner.packed_file)
-            setattr(owner, "filepath_raw" if is_kept else name, _like(old, new))
+            setattr(owner, "filepath_raw" if is_kept else name, _relative_if_old_is(old, new))
     for strip in (one for one in _strips() if one.type == "IMAGE" and one.elements):
         name = strip.elements[0].filename
         if new := places.get(_absolute(old := f"{strip.directory}/{name}")):
-            strip.directory = _like(old, new).removesuffix(name)
+            strip.directory = _relative_if_old_is(old, new).removesuffix(name)
 
 
 def _absolute(path):
@@ -44,7 +44,7 @@ def _normalized(path):
     return os.path.normcase(os.path.normpath(path.replace("\\", "/")))
 
 
-def _like(old, new):
+def _relative_if_old_is(old, new):
     """Return the new path, relative if the old one is."""
     with suppress(ValueError):  # A file on another drive has no relative path.
         return bpy.path.relpath(new) if old.startswith("//") else new
