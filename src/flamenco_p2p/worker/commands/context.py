@@ -94,7 +94,6 @@ class TaskSetup(Struct, frozen=True, kw_only=True):
     scene_order: SceneOrder | None = None
     file_provider: TaskFileProvider | None = None
     is_repeated: bool = False  # True if the task was requeued, so the farm may show old previews.
-    job_id: str = ""
     task_id: str = ""
 
 
@@ -141,7 +140,7 @@ class CommandContext:
         self.costs: BlenderCosts | None = None  # The open Blender reports these after its frames.
         self.resident_blender, self.shared_card = setup.slot.resident_blender, setup.shared_card
         self.on_start, self.on_end = setup.slot.add, setup.slot.remove
-        self.stopwatch, self.job_id = stopwatch, setup.job_id
+        self.stopwatch = stopwatch
         self.hold_order, self.is_repeated = setup.hold_order, setup.is_repeated
         self.pass_order, self.file_provider = setup.pass_order, setup.file_provider
         self.scene_order = setup.scene_order

@@ -187,7 +187,6 @@ class TaskRun:
             device_need=task.device,
             oom_score_adjust=self.oom_score_adjust,
             measured=self._add_cost,
-            job_id=task.job,
             task_id=task.uuid,
             hold_order=task.holds,
             pass_order=task.raw_passes,
