@@ -3,7 +3,6 @@
 import ast
 import importlib
 import pkgutil
-import re
 from pathlib import Path
 from string import Formatter
 
@@ -11,6 +10,7 @@ import msgspec
 import pytest
 
 import flamenco_p2p
+from flamenco_p2p.api.pages.documents import documents
 from flamenco_p2p.farm import notices
 from flamenco_p2p.farm.notices import Notice, causes, said, words
 from flamenco_p2p.farm.notices.table import DEFAULTS, WORDS, Words
@@ -41,8 +41,7 @@ def test_templates_have_only_plain_names():
 def test_sections_are_in_the_manual():
     for section in {row.section for row in WORDS.values()} - {""}:
         chapter, _, anchor = section.partition("#")
-        titles = re.findall(r"(?m)^#+ (.+)", (DOCS / f"{chapter}.md").read_text("utf-8"))
-        anchors = {re.sub(r"[^\w -]", "", one.lower()).replace(" ", "-") for one in titles}
+        anchors = {one.anchor for one in documents()[chapter].sections}
         assert anchor in {"", *anchors}, section
 
 

@@ -125,7 +125,7 @@ PATH_IN_NOTE = row("path-in-note", "The stamp's note may differ from Blender's",
     "Blender.")
 NAME_IN_NOTE = row("name-in-note", "The burnt-in file name has another place",
     "The burnt-in file name is a line of the note, so that corner has another layout than in "
-    "Blender.", section="rendering#the-files-name-in-frames")
+    "Blender.", section="rendering#the-file-s-name-in-frames")
 SAVED_AGAIN = row("saved-again", "Some frames show a later version of the file",
     "Somebody has saved {files} since the submission, and that version was rendered in {frames}.",
     "If the change was not meant for this job, take it back and re-render these frames.",
