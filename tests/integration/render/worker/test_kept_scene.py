@@ -53,7 +53,7 @@ class Shot:
 
     def __init__(self, program: BlenderProgram, folder: Path) -> None:
         self._program, self._folder = program, folder
-        self.context = RecordingContext(Programs((program,)))
+        self.context = RecordingContext(Programs((program,)), job_id="job")
 
     def render(
         self,
