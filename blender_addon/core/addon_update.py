@@ -32,7 +32,7 @@ _ORIGIN = ORIGIN.relative_to(FOLDER)
 
 @dataclass(frozen=True)
 class NewerAddon:
-    node: Node  # This node offers the add-on.
+    node: Node
     version: str
 
 
@@ -80,7 +80,8 @@ def discard_old(folder: Path = FOLDER) -> None:
 def _delete(copy: Path) -> None:
     """Delete a hidden copy of the add-on that an update has made.
 
-    Earlier releases make such copies without the program's ownership mark, so no mark is required.
+    `delete_tree` usually demands a mark that the folder is this program's. It is waived here,
+    because earlier releases make these copies without the mark.
     """
     delete_tree(copy, ignore_errors=True, has_other_record=True)
 
@@ -113,7 +114,7 @@ def _unpack(archive: zipfile.ZipFile, target: Path) -> None:
 def _copy_own_files(old: Path, new: Path) -> None:
     """Copy what belongs to this installation from the old add-on's folder into the new one.
 
-    These are the farm's address and the carried download of the node's program.
+    These are the file with the farm's address, and the node's installer if the add-on carries one.
     """
     (new / _ORIGIN).unlink(missing_ok=True)
     if (old / _ORIGIN).exists():

@@ -44,10 +44,11 @@ SPEED_UPS = {
 class Worker:
     name: str = ""
     status: str = "offline"
-    here: bool = False  # True if the worker runs on this machine.
+    here: bool = False
     card: str = ""  # This is the name of the worker's largest graphics card.
-    state: str = ""  # This is the worker's presence, such as "in use". Older nodes send "".
-    text: str = ""  # The farm words the worker's presence for people, to follow "NAME is".
+    # This says whether the worker is available, such as "in use". Older nodes send "".
+    state: str = ""
+    text: str = ""  # This describes `state` for people, and completes the sentence "NAME is ...".
     # True if somebody uses the machine, but it still renders this artist's jobs.
     takes_own: bool = False
 
@@ -70,9 +71,9 @@ class Tag:
 
 @dataclass(frozen=True)
 class Action:
-    """A step that the farm suggests for a job, which the panel shows as a button.
+    """An action that the farm suggests for a job, which the panel shows as a button.
 
-    For a set of jobs, `jobs` has the ids of the jobs to which the step applies.
+    For a set of jobs, `jobs` has the ids of the jobs to which the action applies.
     """
 
     kind: str = ""
@@ -131,10 +132,11 @@ class Deadline:
     state: str = ""  # Empty if the job has no deadline.
     sentence: str = ""
     samples: int = 0
-    # This is when the farm last warned of the deadline. It stays the same while the farm only
-    # renews its offer of fewer samples.
+    # This is when the farm last warned that the job may miss its deadline. It stays the same while
+    # the farm only renews its offer to render with fewer samples.
     warned_ms: int = 0
-    # These show one frame twice: with the job's own samples, and with the fewer ones on offer.
+    # These are two renders of one frame: with the job's own samples, and with the fewer samples
+    # that the farm offers in order to meet the deadline.
     compared: tuple[ComparedFrame, ...] = ()
 
     @property
@@ -160,8 +162,8 @@ class JobVersion:
 class FolderContents:
     """The contents of a job's output folder, as the node has read them.
 
-    `job_id` names the version whose frames are in the folder. `action` is the most urgent step for
-    the folder, and `offers` are further steps that the artist can take.
+    `job_id` names the version whose frames are in the folder. `action` is the most urgent action
+    for the folder, and `offers` are further actions that the artist can take.
     """
 
     job_id: str = ""
@@ -169,7 +171,7 @@ class FolderContents:
     action: Action = Action()
     offers: tuple[Action, ...] = ()
     missing_files: int = 0
-    # These are the artist's retouches that were renamed to make room for new frames.
+    # These are files that the artist has retouched, and that were renamed for new frames.
     set_aside: Sequence[Json] = ()
     is_being_read: bool = False
 
@@ -192,7 +194,7 @@ class Job:
     dismissed: bool = False  # True if the job has failed, and somebody has dismissed the failure.
     action: Action = Action()
     notices: tuple[Notice, ...] = ()
-    offers: tuple[Action, ...] = ()  # These are optional steps, besides the suggested `action`.
+    offers: tuple[Action, ...] = ()  # These are optional actions, besides the suggested `action`.
     settings: Mapping[str, Any] = field(default_factory=dict)
     metadata: Mapping[str, str] = field(default_factory=dict)
     at_work: tuple[str, ...] = ()
@@ -207,16 +209,17 @@ class Job:
     speed_ups: Mapping[str, float] = field(default_factory=dict)
     in_folder: FolderContents = FolderContents()
     unchecked: str = ""  # This sentence says why the job's files could not be checked for changes.
-    # True if the farm has copied the job's files. In a shared folder it has not, so machines open
-    # the files as they are now.
+    # True if the farm has copied the job's files. False if they are in a shared folder, where
+    # machines open them as they are now.
     has_copies: bool = True
     is_outdated: bool = False  # True if the job's files have changed since it was submitted.
     as_version: JobVersion = JobVersion()
     done_by: str = ""
-    # This is the job's number among the jobs of its shot; 0 if it is the only job.
+    # This is the job's number among the jobs of its shot; 0 if the shot has no other job.
     version: int = 0
     scene: str = ""  # The scene is named only if the jobs of the shot render several scenes.
-    # This tells two jobs apart to which the parts of a split farm gave the same version number.
+    # While a farm is split, each part may give the same version number to a job. This text tells
+    # such jobs apart in their titles.
     origin: str = ""
     shot: str = ""  # If the job continues a shot under another name, this is the shot's name.
     is_test: bool = False  # True while the job's test frames are being rendered.
@@ -242,7 +245,7 @@ class Job:
 
     @property
     def awaits_delivery(self) -> bool:
-        """Whether the job is rendered, but its results are late."""
+        """Whether the job is rendered, but still waits for its results to reach the folder."""
         return self.status == "completed" and self.state == "waiting"
 
     @property
@@ -285,7 +288,7 @@ class Problem:
 
     @property
     def short_sentence(self) -> str:
-        """The problem in short: with the file's name for its path, or with its new place."""
+        """The problem's sentence with only the file's name, or with where the file has moved."""
         name = self.path.replace("\\", "/").rpartition("/")[2]
         if self.found_at:
             return f"“{name}” has moved to {self.found_at.rpartition('/')[0]}."
@@ -304,7 +307,8 @@ class ChangedFrames:
     kept: int = 0
     causes: tuple[str, ...] = ()
     is_current: bool = False
-    # True if only files were compared, so the submission may keep more frames.
+    # True if the node has only compared the scene's files. The submission may then find more frames
+    # to keep.
     is_estimate: bool = False
     sentence: str = ""
 
@@ -313,9 +317,11 @@ class ExistingOutput(NamedTuple):
     # These are the names of the job's files that are in the output folder already.
     existing: list[str]
     others: list[str]  # These are the existing files that the farm has not made.
-    # True if `others` are kept as .old files when results replace them. Older nodes drop them.
+    # True if `others` are kept as .old files when results replace them. Older nodes do not keep
+    # them.
     keeps_others: bool = True
-    # These files among `others` are retouches, which stay unless the farm's picture changes.
+    # These files among `others` are frames that the artist has retouched. They stay unless the farm
+    # renders a different picture for them.
     retouched: Sequence[str] = ()
 
 
@@ -353,7 +359,7 @@ class Submission:
 
     @property
     def share(self) -> float:
-        """The progress of storing the files, from 0 to 1."""
+        """The share of the job's files that the node has stored so far, from 0 to 1."""
         if self.bytes_total:
             return min(1.0, self.bytes_done / self.bytes_total)
         return min(1.0, self.files_done / self.files_total) if self.files_total else 0.0

@@ -109,7 +109,7 @@ class Background(ProgressReporter[Progress], Generic[Progress, Result]):
             self.result = work(self)
         except FarmError as error:
             self.error = error
-        except Exception as error:  # A bug of the add-on is shown to the artist, and not hidden.
+        except Exception as error:
             self.error = unexpected(error)
         finally:
             self._ended.set()

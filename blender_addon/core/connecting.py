@@ -43,7 +43,7 @@ def _farm_at(url: str) -> Farm | None:
         return Farm(url, str(FarmClient(Node(url)).cluster().get("farm") or url))
     except FarmClosed:
         return Farm(url, "Closed farm")
-    # The original Flamenco manager also answers the search, but is no such farm.
+    # The original Flamenco manager also answers the search, but must not be listed as a farm.
     except FarmError as error:
         is_locked = getattr(error, "status", None) == 401
         return Farm(url, "Locked farm") if is_locked else None

@@ -156,7 +156,7 @@ class FarmClient:
         return answers.read_job(self._json("GET", f"{_P2P}/jobs/{job_id}?notices=all"))
 
     def whole_set(self, row: answers.Job) -> answers.Job:
-        with suppress(NotFound):  # Older nodes have no view of a set.
+        with suppress(NotFound):  # Older nodes lack this route.
             return answers.with_view(row, self._json("GET", f"{_P2P}/sets/{row.set_id}/view"))
         return row
 
@@ -280,7 +280,7 @@ class FarmClient:
                 keeps_others=bool(found.get("keeps_others")),
                 retouched=[*found.get("retouched", ())],
             )
-        # Older nodes lack this request. They deliver new frames beside the existing ones.
+        # Older nodes lack this route. They deliver new frames beside the existing ones.
         return answers.ExistingOutput([], [])
 
     def changed_frames(self, body: Mapping[str, Any]) -> answers.ChangedFrames:
@@ -317,7 +317,7 @@ class FarmClient:
         self._json("DELETE", f"{_P2P}/submissions/{id_}")
 
     def begin_files(self, body: Mapping[str, Any], key: str) -> Mapping[str, Any]:
-        """Start a submission of saved files with this machine's node."""
+        """Ask this machine's node to submit saved .blend files, such as from the file chooser."""
         return self._json("POST", _SHOTS, body, headers={"Idempotency-Key": key})
 
     def files_submission(self, id_: str, wait_s: int) -> Mapping[str, Any]:
@@ -392,7 +392,7 @@ class FarmClient:
             content = json.dumps(body).encode()
         try:
             with closing(self._connection(timeout_s)) as connection:
-                # The link of a locked farm has its secret in a path, which must precede each route.
+                # The URL of a locked farm has a secret as its path, which must precede each route.
                 path = urlsplit(self.node.url).path.rstrip("/") + path
                 connection.request(method, quote(path, safe="/?=&%,:@+"), content, all_headers)
                 response = connection.getresponse()

@@ -38,7 +38,7 @@ class Node:
 
     @property
     def is_here(self) -> bool:
-        """Whether the node runs on this machine and may read its files."""
+        """Whether the node runs on this machine, and may be asked to read the artist's files."""
         return bool(self.token)
 
     @property
@@ -62,7 +62,7 @@ def own_node(environ: Mapping[str, str] = os.environ) -> Node | None:
 def artists_blender(program: str, environ: Mapping[str, str] = os.environ) -> str:
     """Tell this machine's node how the running Blender was started, and return `program`."""
     for folder in filter(read_address, data_folders(environ)) if program else ():
-        with suppress(OSError):  # Most Blenders also start without the script.
+        with suppress(OSError):  # Most Blenders need no script that sets their environment.
             save_start_script(folder, program, environ)
     return program
 

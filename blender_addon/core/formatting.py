@@ -13,7 +13,7 @@ from flamenco_p2p.rules.units import size_text
 from .answers import NO_CONNECTION, ChangedFrames, Job, Notice, Submission, Worker
 
 MAX_NAMES = 3
-MAX_WITH_CARDS = 2  # With more names than this, a line has no room for graphics cards.
+MAX_WITH_CARDS = 2  # A line with more machines than this has no room to name their graphics cards.
 MAX_WORDS = 10  # A status line in the panel has at most this many words.
 _MINUTE = 60
 
@@ -79,7 +79,7 @@ def job_text(job: Job) -> str:
     if job.state == NO_CONNECTION:
         return f"No connection, last seen at {job.progress}"
     if job.awaits_delivery and not job.members:
-        # The progress counts the delivered files here, and leaves no room for the state.
+        # In this case, `progress` counts the delivered files, and is too long to add the state.
         return job.progress
     return f"{job.state.capitalize()}{' (test)' if job.is_test else ''}, {job.progress}"
 
@@ -115,8 +115,8 @@ def ended_text(job: Job) -> str:
     if job.status == "failed":
         return f"{job.title} has failed: {job.cause.text or job.progress}"
     if job.status == "completed" and not job.awaits_delivery:
-        # The message at the submission said that frames are kept. If their check has failed since,
-        # this message must correct that.
+        # The submission may have said that frames of the last version are kept. If a check has
+        # since made the farm give up such a shortcut, this message must say so.
         corrections = (one.line for one in job.notices if one.code in FAILED_CHECKS)
         return ". ".join((f"{job.title} is {job.state or 'done'}", *corrections))
     if job.deadline.is_in_danger:

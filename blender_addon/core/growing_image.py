@@ -97,7 +97,7 @@ def _fetch_ranges(
         try:
             with target.open("wb") as file:
                 client.download(output["url"], file)
-        # The machine that has this file is gone, and the job goes on without the file.
+        # The download fails if the machine with this file is gone. The job goes on without it.
         except RequestRefused:
             continue
         growth = replace(growth, files=(*growth.files, target))

@@ -33,7 +33,7 @@ class Setting:
     link_description: str = ""  # This says which value of the scene the setting can follow.
     shown: bool = True
     editable: bool = True
-    # The description is kept as the farm sent it, for evaluating expressions.
+    # This is the setting's JSON as the farm sent it, which is needed to evaluate expressions.
     raw: Mapping[str, Any] = field(default_factory=dict)
 
 
@@ -42,7 +42,7 @@ class JobType:
     name: str
     label: str
     description: str
-    etag: str  # The tag changes whenever the job type changes.
+    etag: str
     settings: tuple[Setting, ...]
 
     def setting(self, key: str) -> Setting | None:

@@ -81,7 +81,7 @@ def read_setup(blender: str = "", environ: Mapping[str, str] = os.environ) -> Se
 
 
 def _download(blender: str, environ: Mapping[str, str]) -> tuple[Path | None, Obstacle | None]:
-    """Return the node's download that the add-on carries, or else the reason why it is unusable."""
+    """Return the node's installer that the add-on carries, or else why it cannot be used."""
     download, system = own_program.carried(), _SYSTEMS.get(sys.platform, sys.platform)
     if store := _confining_app_store(blender, environ):
         return None, Obstacle(
@@ -162,7 +162,7 @@ def start_node(
     download, why_not = _download(blender, environ)
     commands = [*find_programs(environ), *([_UNPACKED] if download else [])]
     if blender and commands:
-        with suppress(OSError):  # The node also finds most Blenders without this note.
+        with suppress(OSError):  # The node finds most installed Blenders by itself anyway.
             remember_blender(user_folder(environ), blender, environ)
     address = urlsplit(farm)
     joins = address.scheme == "http" and _may_join(download, environ)
@@ -190,11 +190,11 @@ def start_node(
 
 
 def _may_join(download: Path | None, environ: Mapping[str, str]) -> bool:
-    """Return whether the node is told at this start to join the farm that the add-on knows.
+    """Return whether to start the node with `--join`, for the farm that the add-on knows.
 
-    A new node always is. An add-on that carries the node's program repeats this at each start, as
-    the farm may have been off the first time. But it does not bring back a node that has left its
-    farm.
+    A new node always gets the option. An add-on that carries the node's program passes it at each
+    start, as the farm may have been off the first time. But it does not bring back a node that has
+    left its farm.
     """
 
     def has(name: str) -> bool:

@@ -72,7 +72,7 @@ class Unpacked:
 
 
 def carried() -> Path | None:
-    """Return the node's download that the add-on carries, even if it is for another system."""
+    """Return the node's installer that the add-on carries, even if it is for another system."""
     return max(CARRIED.glob(DOWNLOADS), key=_version, default=None)
 
 
@@ -80,11 +80,11 @@ def note_addon(environ: Mapping[str, str]) -> None:
     """Record the add-on's folder, so that a node that came with it notices the add-on's removal."""
     if (programs := programs_folder(environ)) in _noted_folders or not programs_in(programs):
         return
-    # The folder is noted only once, since a later note could be left behind after the node's
-    # removal.
+    # The folder is recorded only once. If it were recorded again while the node is being removed,
+    # the record could be left behind.
     _noted_folders.add(programs)
     if program_from_addon(environ, data_folders(environ)) is not None:
-        with suppress(OSError):  # The node also finds most add-ons without the note.
+        with suppress(OSError):  # The node finds most add-on folders by itself anyway.
             note_addon_folder(environ, CARRIED.parent)
 
 
@@ -106,7 +106,7 @@ def is_newer(download: Path, copy: Unpacked, environ: Mapping[str, str]) -> bool
         return False
     ranks = [rank_of(copy.folder)]
     for folder in data_folders(environ):
-        # Most data folders have no update.
+        # This file is missing unless the node has updated itself.
         with suppress(OSError, ValueError, LookupError, TypeError):
             update = json.loads((folder / "updates" / "state.json").read_bytes())["current"]
             ranks.append((version_key(update["version"]), update["committed_s"]))

@@ -114,7 +114,7 @@ def _run_selftest(
         try:
             process.wait(SELFTEST_LIMIT_S)
         except subprocess.TimeoutExpired:
-            # The selftest then stops its node, and reports how far it has come.
+            # On this signal, the selftest stops its node and reports how far it has come.
             process.terminate()
             with suppress(subprocess.TimeoutExpired):
                 process.wait(ENDING_LIMIT_S)

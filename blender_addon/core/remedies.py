@@ -21,7 +21,7 @@ _CHANGES = {
 
 
 def remedy_for(job: Job) -> str:
-    """Return the request that carries out a job's suggested action; "" if no button offers it."""
+    """Return the request for the action that the farm suggests; "" if it has no button."""
     return _CHANGES.get(job.action.kind, "")
 
 
@@ -95,8 +95,8 @@ def superseded_job(jobs: Sequence[Job]) -> Job | None:
         is_wanted = old.status in ("active", "queued") and not old.members
         if is_wanted and new.folder and _destination_of(old) == _destination_of(new):
             own, later = (frames_of(str(one.settings.get("frames"))) for one in (old, new))
-            # If the totals differ, frames were added to the old job, and its settings do not list
-            # them.
+            # If `old.total` differs from the frames in its settings, frames were added to the old
+            # job later, and the new job may lack them.
             if len(own) == old.total and {*own} <= {*later}:
                 return old
     return None

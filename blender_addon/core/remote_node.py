@@ -65,8 +65,8 @@ def packed_job(
     output = str(settings.get("render_output_root") or "")
     settings = _portable(settings, {scene: f"{{checkout}}/{name}"}, output)
     if settings.get("skipped_frames"):
-        # This turns off the preview video, which would lack the skipped frames: only this machine
-        # has them.
+        # This turns off the preview video. It would lack the frames that the job skips because they
+        # exist already, as only this machine has them.
         settings["fps"] = 0
     metadata = {**job["metadata"], RESULTS_FOLDER: output}
     return {**job, "settings": settings, "metadata": metadata, "storage": {"files": storage}}
@@ -201,7 +201,7 @@ class Results:
                     failure = _trouble_text(error, folder)
                     if isinstance(error, NodeUnreachable):
                         break
-                # From here on, the error of the previous round is no longer shown.
+                # Once a file was tried, stop showing the error from the previous `_fetch`.
                 trouble = failure
             self._fetched[job.id] = _Fetched(_progress(job), missing, failure)
 

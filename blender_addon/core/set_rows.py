@@ -10,7 +10,8 @@ from flamenco_p2p.rules.jobs.plain_views import set_view_of
 
 from .answers import Job, with_view
 
-# No further row begins after this many jobs, since the list is requested every second.
+# No further row is started after this many jobs, because the job list is requested every second and
+# must stay short.
 ENOUGH_JOBS = 100
 
 
@@ -29,14 +30,14 @@ def grouped(jobs: Iterable[Job], max_rows: int) -> list[list[Job]]:
 
 
 def pictured(jobs: Sequence[Job]) -> Job:
-    """Return the job whose newest frame stands for the set."""
+    """Return the job of a set whose newest frame the panel shows as the set's picture."""
     return next((job for job in jobs if job.done), jobs[0])
 
 
 def first_late(jobs: Sequence[Job]) -> Job:
-    """Return the job of a set whose deadline the set's row shows: the oldest one in danger.
+    """Return the job whose deadline the set's row shows: the oldest one that may miss it.
 
-    An offer of fewer samples applies to that job alone.
+    If the farm offers fewer samples to meet the deadline, the offer applies to that job alone.
     """
     return next((job for job in reversed(jobs) if job.deadline.is_in_danger), jobs[0])
 

@@ -89,7 +89,7 @@ class JobRequest(NewJob):
     """The job to submit. Its settings are complete, with paths on this machine."""
 
     blendfile: str
-    missing_ok: bool = False  # True if the job is submitted even though files are missing.
+    missing_ok: bool = False
     # The profile lists the add-ons and the colour configuration that the scene needs.
     profile: Mapping[str, Any] = field(default_factory=dict)
     whole_folders: tuple[str, ...] = ()  # These folders are copied with everything in them.
@@ -247,9 +247,9 @@ def _is_below(path: str, folder: str) -> bool:
 def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
     """Check the scene's output folder, and return the request for the frames to render.
 
-    As in Blender, existing frames are left out if *Overwrite* is off. Files that the job will
-    replace are prepared for that. Raises `FramesExist` if the artist has to agree first, and
-    `NoFrameMissing` if nothing is left to render.
+    As in Blender, existing frames are left out if *Overwrite* is off. For files that the job will
+    replace, this gets the node's permission, and makes backups if the node would not. Raises
+    `FramesExist` if the artist has to agree first, and `NoFrameMissing` if no frame is left.
     """
     output = request.output
     if output is None:
@@ -294,8 +294,8 @@ def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
         # an explicit request.
         look(names=[*paths], replace=True, passes=passes)
     if not keeps_others:
-        # Older nodes do not report passes in a shared folder, so all unreported passes are
-        # protected.
+        # Older nodes do not report which files of render passes exist in a shared folder. So all
+        # such files that the node has not reported are protected from overwriting, too.
         unseen = sorted({*passes} - {*found})
         _protect(Path(output.folder, name) for name in (*others, *unseen))
     return request

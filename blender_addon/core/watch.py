@@ -56,7 +56,9 @@ LOOKS_AT_OFFER_S = 600.0
 INCOMPATIBLE = FarmError("The add-on does not match the farm's version.")
 
 MAX_JOBS = 5
-MAX_UNFINISHED_JOBS = 20  # Older jobs are not looked for, since the list is requested every second.
+# Unfinished jobs are sought only among this many newest jobs, since the job list is requested every
+# second.
+MAX_UNFINISHED_JOBS = 20
 MAX_RESULTS = 5000  # An ended job with more frames than this is not checked for changed files.
 
 
@@ -83,7 +85,7 @@ class View:
     unplugging: Notice = field(default_factory=Notice)
     obstacle: NetworkObstacle | None = None
     first_network: NetworkObstacle | None = None
-    is_paused: bool = False  # True if the whole farm is paused.
+    is_paused: bool = False
     plans: tuple[Plan, ...] = ()  # Each plan says what one machine does when the queue is done.
     newer_addon: NewerAddon | None = None
     # This is the id of the job that the panel shows in full. None selects the newest job.
@@ -128,11 +130,12 @@ class Watch:
         self.ended_jobs: deque[Job] = deque(maxlen=20)
         # This address from the preferences is used if no node runs here.
         self.fallback_address = ""
-        # This is when the node was last asked which jobs are out of date.
+        # This is when the node was last asked whether the jobs' source files have changed.
         self.compared_s = float("-inf")
         self._submitted: set[str] = set()
         self._to_announce: set[str] = set()
-        # These jobs have been added to `ended_jobs` after their end.
+        # These are the ids of the ended jobs that were put into `ended_jobs`, so that no end is
+        # announced twice.
         self._announced: set[str] = set()
         self._results = Results()
         self._newer_addon: NewerAddon | None = None
@@ -193,7 +196,7 @@ class Watch:
         self._wake.set()
 
     def hold_offers(self) -> None:
-        """Freeze the farm's offers of fewer samples for a while, as the artist looks at one."""
+        """Stop updating the farm's offers of fewer samples, while the artist studies one."""
         self._offer_seen_s = time.monotonic()
 
     def close(self) -> None:
@@ -266,8 +269,8 @@ class Watch:
         job_types, tags, cards = known.job_types, known.tags, known.cards
         is_due = time.monotonic() - self._slow_refreshed_s > SLOW_REFRESH_EVERY_S
         if is_due or known is not self.view or not job_types:
-            # This comes first: if the add-on cannot read the other answers, an update is the
-            # remedy.
+            # Look for a newer add-on first. If this add-on cannot read the answers below, it can
+            # then still offer the update.
             self._newer_addon = find_newer_addon(client)
             job_types = read_job_types(raw := client.job_types())
             if job_types != known.job_types:
@@ -303,8 +306,8 @@ class Watch:
         """Return the artist's newest and unfinished jobs, and the id of the panel's main job."""
         rows = grouped(client.newest_jobs(self.submitter, MAX_UNFINISHED_JOBS), MAX_UNFINISHED_JOBS)
         main_id = self._main_among([set_row(row) if row[0].set_id else row[0] for row in rows])
-        # An older job that ends stays listed until the next submission, or nobody would see its
-        # end.
+        # A job beyond `MAX_JOBS` that ends stays listed until the next submission. Otherwise it
+        # would vanish at once, and nobody would see that it has ended.
         is_same = bool(rows and before.jobs) and rows[0][0].id == before.jobs[0].id
         rows[MAX_JOBS:] = [
             row
@@ -345,7 +348,8 @@ class Watch:
         # The request fails if the node is too old, or the job has just been deleted.
         with suppress(FarmError):
             main = replace(main, in_folder=client.folder_contents(main.id))
-        # The folder has another version now, as when somebody went back to one on the farm's page.
+        # The folder now has the frames of another version, as after a revert on the farm's page. So
+        # the jobs' versions are requested again.
         if before not in ("", main.in_folder.job_id):
             self._compared_ends = None
         self._folder_due_s = now_s + (0 if main.in_folder.is_being_read else RESULTS_EVERY_S)
@@ -373,8 +377,8 @@ class Watch:
         found = [_with_version(client, one) if one.id in known else one for one in found]
         self.compared_s, took_s = began_s, time.monotonic() - began_s
         self.comparison_due_s = began_s + max(RESULTS_EVERY_S, 50 * took_s)
-        # The first request for a job's version is slow, as it compares two .blend files. It comes
-        # after the timing, so that it does not delay the next check.
+        # The first request for a job's version is slow, as it compares two .blend files. So it is
+        # not counted in `took_s`, where it would delay the next check.
         return tuple(_with_version(client, one) if one.id in done - known else one for one in found)
 
     def _note_stopped_jobs(self, before: View) -> None:
@@ -387,7 +391,7 @@ class Watch:
             is_news = job.has_ended and job.id in self._submitted and job.id not in self._announced
             if is_news or has_stopped(job, before.job(job.id)):
                 self._to_announce.add(job.id)
-            # The job was started again while its files were still arriving.
+            # Drop the announcement if the job was restarted while its files were still arriving.
             elif not job.has_ended:
                 self._to_announce.discard(job.id)
             if job.id in self._to_announce and not _is_arriving(job):
@@ -412,8 +416,8 @@ class Watch:
             except NodeUnreachable as error:
                 if not node.is_here:
                     failure = failure or error
-                # Any other error means that this machine's node was killed, and has left its
-                # address behind.
+                # A timeout means that this machine's node hangs. Any other error means that it was
+                # killed, and has left its address file behind.
                 elif isinstance(error.__cause__, TimeoutError):
                     failure = NodeNotResponding()
         raise failure or NodeUnreachable("No node is running on this machine.")
@@ -545,7 +549,7 @@ def with_folder(client: FarmClient, job: Job) -> Job:
     if folder := job.metadata.get(RESULTS_FOLDER):
         return replace(job, folder=frames_folder(job.settings, folder))
     files: Mapping[str, Any] = {}
-    with suppress(RequestRefused):  # Older nodes lack this request.
+    with suppress(RequestRefused):  # Older nodes lack this route.
         files = client.files(job.id)
     planned = frames_folder(job.settings, str(files.get("folder") or ""))
     return replace(job, folder=str(files.get("scripted_folder") or planned))

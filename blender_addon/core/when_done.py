@@ -34,8 +34,8 @@ def choose(client: FarmClient, plans: Sequence[Plan], change: Mapping[str, str])
     All machines are tried. Afterwards, one `FarmError` names those that have not accepted it.
     """
     if change == {"once": "stay-on"} and any(one.state == "warning" for one in plans):
-        # Only machines that are about to turn off are kept on. The others would apply the choice to
-        # the next queue, and stay on all night.
+        # The choice is sent only to machines that are about to turn off. The others would save it
+        # for the next time that the queue is done, and then stay on all night.
         plans = [one for one in plans if one.is_due]
     problems = []
     for plan in plans:

@@ -63,7 +63,7 @@ def _register():
     _undo.enter_context(_properties())
     _undo.enter_context(combinations.properties())
     _register_callbacks()
-    # The settings' properties are registered later, once a job type is chosen.
+    # The properties for a job type's settings are registered later, once a type is chosen.
     _undo.callback(job_settings.unregister_properties)
     _undo.callback(render_image.stop_following)
     if (stored := session.preferences()) is not None:

@@ -27,8 +27,8 @@ from .session import copied_addons, session
 from .widgets import close_popups
 
 SLICE_S = 0.002
-# The check is repeated after this pause, since no handler reports a bake, or a painted or saved
-# image.
+# The scene is checked again after this pause, since Blender calls no handler after a bake, or after
+# an image was painted or saved.
 PAUSE_S = 1.0
 CHUNK = 200  # A check handles this many objects before it looks at the time again.
 

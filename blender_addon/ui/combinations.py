@@ -26,7 +26,7 @@ from .property_paths import describe, find, indexed, is_in_data, is_path
 from .session import session
 from .widgets import draw_button, draw_text
 
-# A job's settings are read from these properties of a scene: frames, formats and file names.
+# A job's settings depend on these properties of a scene, which set frames, formats and file names.
 _IN_SETTINGS = re.compile(
     r"(bpy\.context\.)?(scene\.)?(frame_|view_settings|compositor_effects|render\.(fps|filepath"
     r"|views|image_settings|ffmpeg|save_output|use_(overwrite|file_extension|multiview|compositing"
@@ -38,7 +38,7 @@ KINDS = (
     ("STILL", "Stills", "The current frame of each combination"),
     ("ANIMATION", "Animations", "All frames of each combination"),
 )
-# The button reuses a count of jobs for this many times as long as the counting took.
+# The render button reuses its number of jobs for this many times as long as counting them took.
 SLOWNESS_FACTOR = 50
 
 # For each scene name, this has the time until which its count of jobs is reused, and the count.
@@ -80,7 +80,7 @@ def _settle_folders(*, one_folder):
 def keep_old_folders(*_):
     """Turn *One Folder* off in files that were saved before this option existed.
 
-    Their sets have always had a folder for each still.
+    This keeps their earlier behaviour, in which each still of a set gets its own folder.
     """
     _settle_folders(one_folder=False)
 
@@ -197,7 +197,8 @@ def _check_scene(scene, overrides):
 
 def _check_names(scene, overrides):
     """Raise `FarmError` if overrides name something that does not exist."""
-    # A path through a replaced data-block leads to other data in the job, so it is not checked.
+    # If an override replaces a data-block, such as the camera, later paths through that block lead
+    # to other data in the job than here. Such paths are not checked.
     replaced = ()
     for path, value in overrides.items():
         if path == "camera":
@@ -317,7 +318,8 @@ def draw(layout, width, scene):
         _draw_ticks(layout, f"View Layers{whose}", one.view_layers)
     with suppress(FarmError):  # The error is already shown at the top of this panel.
         variant_list.draw(layout, width, scene)
-    # The button without variants keeps the set's job type, whose frames and output the panel shows.
+    # The button below renders only the plain scene. It uses the same job type as the set, because
+    # the panel shows the frames and the output of that type.
     if of_set := button(scene):
         kind = of_set[2].get("job_type", "")
         text = f"{f'Render 1 {chosen.kind.title()}' if kind else 'Run'} Without Variants"

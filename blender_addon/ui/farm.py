@@ -23,7 +23,7 @@ def draw(layout, width, view):
         if any(one.state == "warning" for one in view.plans):
             draw_button(layout, when_done.CHOOSE, "Keep On", action="stay-on", all_machines=True)
         if view.obstacle is not None:
-            # The first line shows something more urgent, so the obstacle needs a line of its own.
+            # If the first line shows something more urgent, the network obstacle gets its own line.
             if lines[0] != obstacle_line:
                 icon, text, details = obstacle_line
                 draw_line(layout, text, icon)
@@ -143,7 +143,8 @@ class FlamencoP2PPreferences(bpy.types.AddonPreferences):
     )
 
     wants_start_at_login: BoolProperty(default=True)
-    # The artist's last choice of output is the default for scenes without their own.
+    # This is the artist's last choice of where frames are saved. It is the default for scenes that
+    # have no choice of their own.
     output: StringProperty()
 
     copied_addons: StringProperty(

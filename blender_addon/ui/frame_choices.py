@@ -92,7 +92,7 @@ class FLAMENCO_P2P_MT_frames(bpy.types.Menu):
         scene = context.scene
         is_available = {
             "ALL": scene.frame_step > 1,
-            # "Scene Range" includes the frame step, so this choice is only for scripts.
+            # The entry "Scene Range" already applies the frame step, so only scripts use "STEP".
             "STEP": False,
             "PREVIEW": scene.use_preview_range,
             "MARKERS": bool(scene.timeline_markers),

@@ -30,7 +30,8 @@ SHOWN = "shown_"
 FRAMES, OUTPUT_ROOT, OUTPUT_PATH = "frames", "render_output_root", "render_output_path"
 VIDEO_FOLDER = "video_folder"
 PATH_PARTS = "add_path_components"
-# These keys and `SKIPS` name extra texts for the panel. The slash keeps them apart from settings.
+# These keys and `SKIPS` name texts in `_shown` that are not settings. The slash keeps them apart
+# from the keys of settings.
 OUTPUT, STILLS, DISTANT_PASSES = (
     "/output",
     "/stills",
@@ -107,7 +108,7 @@ def chosen_values(scene, job_type):
 
 
 def _register_properties(job_type):
-    """Register a job type's settings as properties, without limits that Blender rejects."""
+    """Register a job type's settings as properties; without limits, if Blender rejects them."""
     global _registered_class, _type
     unregister_properties()
     for limited in (True, False):
@@ -118,7 +119,7 @@ def _register_properties(job_type):
         except ValueError:
             if not limited:
                 raise
-            continue  # Blender has rejected the limits, so the next round leaves them out.
+            continue  # Blender has rejected the limits, so try again without them.
         break
     setattr(bpy.types.Scene, NAME, props.PointerProperty(type=group))
     _registered_class, _type = group, job_type
@@ -159,7 +160,8 @@ def _fill_from_scene(scene, job_type):
         if not group.is_property_set(one.key)
     ]
     if empty:
-        given = {OUTPUT_ROOT: default_output_root(bpy.data.filepath)}  # the scene's may be invalid
+        # The scene's own output root may be invalid, so the default is used.
+        given = {OUTPUT_ROOT: default_output_root(bpy.data.filepath)}
         found, _ = evaluate_settings(scene, job_type, given)
         for key in empty:
             if key in found:
@@ -174,7 +176,8 @@ def _property(setting, *, limited):
         "update": mark_stale,
     }
     if setting.choices:
-        # Blender stores this number in the file, so it must always stand for the same text.
+        # Blender stores an item's number in the .blend, so the number is derived from the text and
+        # never changes.
         items = [(one, one, "", crc32(one.encode()) >> 1) for one in setting.choices]
         if setting.default in setting.choices:
             arguments["default"] = setting.default
@@ -209,7 +212,7 @@ def unregister_properties():
 
 def has_scene_output(job_type):
     """Return whether jobs of this type can save their frames where Blender would."""
-    # An image must not replace a frame of the animation.
+    # A job for a single image gets its own folder, or it would replace a frame of the animation.
     has_own_folder = job_type.name in (IMAGE_JOB_TYPE, SCRIPT_JOB_TYPE)
     path = None if has_own_folder else job_type.setting(OUTPUT_PATH)
     return path is not None and not path.editable and job_type.setting(FRAMES) is not None
@@ -286,7 +289,7 @@ def update_shown(scene):
     texts[OUTPUT] = new_folder if output is None else output.shown_path
     texts[STILLS] = f"{Path(root, scene.flamenco_p2p.job_name)}{os.sep}" * bool(bpy.data.filepath)
     if not bpy.data.filepath and (output is None or scene.render.filepath.startswith("//")):
-        texts[OUTPUT] = ""  # it depends on where the file will be saved
+        texts[OUTPUT] = ""  # The output path depends on where the file will be saved.
     texts[SKIPS] = "" if output is None or output.overwrite else "yes"
     places = {} if output is None else output.node_folders
     texts[DISTANT_PASSES] = ", ".join(named for named, place in places.items() if not place)
@@ -328,7 +331,7 @@ def draw(layout, scene):
         layout.operator("flamenco_p2p.refresh", text="Update the Settings", icon="FILE_REFRESH")
     group = getattr(scene, NAME)
     has_choice = has_scene_output(job_type)
-    # The field for frames is at the top of the main panel.
+    # The setting for frames is hidden here, as the main panel has a field for it.
     hidden = {FRAMES} if hasattr(group, FRAMES) else set()
     if has_choice or job_type.name in (IMAGE_JOB_TYPE, SCRIPT_JOB_TYPE):
         hidden |= {OUTPUT_PATH}

@@ -42,18 +42,18 @@ CHANGE, SAMPLES = "flamenco_p2p.change_job", "flamenco_p2p.choose_samples"
 SUBMIT, FRAMES = "flamenco_p2p.submit_job", "frames"
 FINAL_VIDEO, MAKES_VIDEO = "flamenco_p2p.make_final_video", "make-final-video"
 RENDERS_FRAMES = "render-frames"
-FOLDER_BUTTONS = {  # Each action on an output folder has an operator and an icon.
+FOLDER_BUTTONS = {
     MAKES_VIDEO: (FINAL_VIDEO, "FILE_MOVIE"),
     "fetch-missing": ("flamenco_p2p.revert", "IMPORT"),
 }
-MAX_PROBLEMS = 3  # A job shows at most this many lines of problems.
+MAX_PROBLEMS = 3
 OLD_FILES = "from the old scene, as it was submitted. For the present one, press Render"
 ACTIONS_BY_STATUS = {
     **dict.fromkeys(("active", "queued"), (PAUSE, CANCEL)),
     **dict.fromkeys(("pause-requested", "paused"), (RESUME, CANCEL)),
     **dict.fromkeys(("failed", "canceled"), (REQUEUE,)),
 }
-ACTIONS = {  # Each action on a job has a label, an icon and a tooltip.
+ACTIONS = {
     PAUSE: ("Pause", "PAUSE", "Finish running frames first"),
     RESUME: ("Resume", "PLAY", f"Render the rest {OLD_FILES}"),
     REQUEUE: ("Try the Same Files Again", "FILE_REFRESH", f"Render missing frames {OLD_FILES}"),
@@ -181,8 +181,8 @@ def _draw_remedy(layout, job):
     change, action = remedy_for(job), job.action
     if job.awaits_approval:
         draw_button(layout, "flamenco_p2p.show_test_frame", "Show Test", job=job.id)
-        # Submitting the present scene cancels the outdated test. The job's menu still offers
-        # Resume.
+        # The scene has changed since the test, so offer to submit it again, which cancels the test.
+        # To render the old scene, the job's menu still offers Resume.
         if job.is_outdated and is_open(job):
             draw_button(layout, SUBMIT, "Render Present Scene", missing_ok=False)
         else:
@@ -346,7 +346,7 @@ class FLAMENCO_P2P_OT_choose_samples(bpy.types.Operator):
     bl_options = {"INTERNAL"}
 
     job: StringProperty(options={"HIDDEN"})
-    samples: IntProperty(options={"HIDDEN"})  # The value 0 keeps the job's own samples.
+    samples: IntProperty(options={"HIDDEN"})  # The value 0 declines the offer of fewer samples.
 
     @classmethod
     def description(cls, _context, properties):

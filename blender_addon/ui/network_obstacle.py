@@ -16,7 +16,6 @@ _OPERATORS = {
 
 
 def line_of(obstacle):
-    """Return the icon, the status line and the details that describe a network obstacle."""
     return "LOCKED" if obstacle.action == "trust" else "ERROR", obstacle.line, obstacle.details
 
 

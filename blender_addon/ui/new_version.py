@@ -20,14 +20,16 @@ from . import job_settings
 from .job_request import request_for
 from .session import has_unsaved_changes, session
 
-ASK_EVERY_S = 5.0  # The question is repeated, since a texture file may change at any time.
+# The node is asked for changed frames this often, since a texture file may change at any time.
+ASK_EVERY_S = 5.0
 TOOLTIP = "Save the file, and render the frames that differ from its earlier versions"
 
 
 class Subject(NamedTuple):
     """Identifies the scene for which the node is asked which frames have changed.
 
-    Once `state` has changed, the node's earlier answer is only a hint.
+    `state` covers all else that the answer depends on, such as the job's options and the number of
+    saves. Once it has changed, the node's earlier answer may be out of date.
     """
 
     blendfile: str = ""
@@ -184,10 +186,10 @@ def _questions(scene):
 
 
 def _ask(client, questions):
-    """Ask the node which frames to render; return the typed frames that apply, and its answer.
+    """Ask the node which frames to render; return the artist's frame list and the node's answer.
 
-    Typed frames apply only if the last version can supply all other frames. Otherwise the answer is
-    for the whole scene, and the typed frames are "".
+    The list is the text of the panel's Frames field. It applies only if the last version can supply
+    all other frames. Otherwise the answer is for the whole scene, and the list is "".
     """
     for body in questions:
         only, answer = body["only_frames"], client.changed_frames(body)

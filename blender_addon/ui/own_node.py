@@ -48,8 +48,8 @@ def _start_error(view):
 def _draw_start(column, width, view):
     setup = view.setup
     if (obstacle := setup.obstacle) is not None and not _runs_here(view):
-        # An add-on without a node is fine while it is connected: the artist may only want to
-        # submit.
+        # If the add-on is connected to a farm, it is no problem that it carries no node: the artist
+        # may only want to submit.
         if obstacle != NO_DOWNLOAD or view.node is None:
             _draw_problem(column, width, obstacle, "INFO")
         if view.node is not None:
@@ -59,7 +59,8 @@ def _draw_start(column, width, view):
         return
     if _runs_here(view):
         column.operator("flamenco_p2p.start_node", text="Update This Machine", icon="IMPORT")
-    # Another, silent program may have taken the port of a killed node. Only a new start can tell.
+    # The node may hang, or it was killed and a silent program has taken its port. Only a new start
+    # can tell.
     elif view.is_frozen:
         column.operator("flamenco_p2p.start_node", text="Start the Node Again", icon="PLAY")
     else:
@@ -118,7 +119,8 @@ def _start(reporter, at_login, blender, farm):
     """
     client = FarmClient(start_node(reporter, blender=blender, farm=farm))
     try:
-        # An autostart that is already on is not set again, as it may be a start at boot.
+        # An autostart that is already on is left alone, as it may be set to start at boot rather
+        # than at login.
         if at_login is not None and client.autostart() != at_login:
             client.autostart({"is_on": at_login})
     except FarmError as error:

@@ -100,7 +100,7 @@ def draw(layout, width, scene):
         draw_main(layout.box().column(align=True), width, with_edits(job), left_out)
     farm.draw(layout, width, view)
     _draw_speed_up(layout, width, scene, view.jobs)
-    # The old job's late frames would end up among the new job's frames, so offer to cancel it.
+    # Frames that the old job still renders would mix with the new job's, so offer to cancel it.
     if (old := superseded_job(view.jobs)) is not None:
         sentence = f"{view.jobs[0].title} includes all frames of {old.title}"
         finding = Finding(sentence, f"Cancel {old.title}", CHANGE, {"job": old.id, "wish": CANCEL})

@@ -16,7 +16,7 @@ RECIPIENTS = (
     "Send its file to whoever looks after your farm, "
     "or open an issue on the website where you got this program."
 )
-DIALOG_WIDTH = 760  # pixels
+DIALOG_WIDTH = 760  # The width is in pixels.
 ROWS = 20
 
 
@@ -34,7 +34,7 @@ def draw(layout):
 def _blender_facts(context):
     kind = "an extension" if PACKAGE.startswith("bl_ext.") else "a legacy add-on"
     facts = {"Blender": f"{bpy.app.version_string}, with this as {kind}"}
-    with suppress(ImportError, SystemError):  # without a window, Blender uses no card
+    with suppress(ImportError, SystemError):  # Without a window, Blender uses no graphics card.
         from gpu import platform
 
         facts["Graphics card"] = f"{platform.renderer_get()}, {platform.version_get()}"

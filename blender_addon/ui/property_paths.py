@@ -19,7 +19,8 @@ from ..core.formatting import join_names
 
 _STEP = re.compile(r"""\.?(\w+)|\[((?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[^]"'])+)\]""")
 _NOT_RENDERED = ("screens", "workspaces", "window_managers", "brushes", "palettes", "libraries")
-_indexes = []  # This stack has a lookup cache of data-blocks for each active `indexed` block.
+# Each active `with indexed()` block has its cache of data-blocks by name on this stack.
+_indexes = []
 
 
 class Found(NamedTuple):
@@ -183,7 +184,8 @@ def present_value(path, scene):
     """Return a property's value for an override. Raises `FarmError`."""
     value = find(path, scene).value
     if isinstance(value, bpy.types.ID):
-        # No scene is passed, so that a value that is a scene keeps its name in the path.
+        # `_block_path` shortens the scene that it is given to "scene". It gets no scene here, so
+        # that a value that is a scene keeps its name.
         return _block_path(value, bpy.context)
     if value is None or isinstance(value, set):
         return str(value)

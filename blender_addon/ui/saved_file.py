@@ -24,11 +24,12 @@ MAX_SHOWN = 4
 MAX_WATCHED = 50
 WATCH_EVERY_S = 2.0
 SLOWNESS_FACTOR = 3  # After a slow report, the next one waits this many times as long as it took.
-# `checks` finds these problems in the open scene.
+# The module `checks` finds these kinds of problems in the open scene, so the node's report on them
+# is not shown.
 CHECKED_LIVE = {"unsaved", "camera", "layers", "engine", "denoiser"}
-# The three added kinds of problems need no action.
+# The kinds "outside", "built" and "awaited" only inform, and need no action from the artist.
 UNSHOWN = CHECKED_LIVE | {"outside", "built", "awaited"}
-UNBAKED = "unbaked"  # The live checks in `checks` find only some of the unbaked simulations.
+UNBAKED = "unbaked"  # The module `checks` finds only some of the unbaked simulations.
 BUTTONS = {
     "addon": ("Copy It", "flamenco_p2p.copy_addon"),
     "folder": ("Copy It", "flamenco_p2p.copy_folder"),
@@ -46,7 +47,8 @@ class SavedFile:
         self.was_unbaked_live = False
         self._request = self._profile = None
         self._path = self._after = ""
-        # These are the times, sizes and modes of the files with problems before the last report.
+        # These are the `_file_states` of the files with problems, from just before the last report.
+        # A change in them calls for a new report.
         self._states = {}
         self._began_s = self._watch_s = 0.0
 
@@ -57,8 +59,8 @@ class SavedFile:
         if path != self._path:
             self._path, self.preflight, self.changed = path, None, True
         if (after := awaited_job(bpy.context.scene)) != self._after:
-            # The results of the awaited job do not count as missing files, so a new report is
-            # needed.
+            # The scene now waits for another job. That job's results do not count as missing files,
+            # so a new report is needed.
             self._after, self.changed = after, True
         if self._request is not None:
             if not self._request.done:

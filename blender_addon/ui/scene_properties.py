@@ -104,7 +104,8 @@ def _output_index(self):
 def output_for_scripts(scene):
     """Within a `with` block, use the scene's output even if it is Blender's default folder.
 
-    The panel proposes a new folder in that case, but a script would never learn of that folder.
+    The panel would propose a new folder in that case, but a script that submits the scene would not
+    know where to find its frames.
     """
     chosen = scene.flamenco_p2p
     before, chosen.own_output = chosen.own_output, _chosen_output(chosen)
@@ -120,7 +121,7 @@ def _set_output(self, number):
         stored.output = self.own_output
         # This makes Blender save the preferences when it quits.
         bpy.context.preferences.is_dirty = True
-    # The texts must be ready now, since a popover is redrawn only once after a click.
+    # The panel's texts are updated at once, as Blender redraws a popover only once after a click.
     job_settings.update_shown(self.id_data)
 
 

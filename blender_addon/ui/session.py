@@ -42,19 +42,21 @@ class Session:
         # These are the arguments of the last click on a render button.
         self.submitted_with: dict[str, Any] = {}
         self.first_step = ""  # This text says what a submission waits for before it can start.
-        # The farm has accepted this job at this time, but the view does not list it yet.
+        # This is the id of a job that the farm has accepted but the view does not list yet, and the
+        # time of its submission.
         self.unlisted_job, self.submitted_s = "", 0.0
-        # This work starts or removes this machine's node.
+        # This thread starts or removes this machine's node.
         self.starting: Background[str, Any] | None = None
         self.start_error: FarmError | None = None
-        self.updating: Background[None, None] | None = None  # This work updates the add-on itself.
-        # This work makes the latest problem report.
+        # This thread updates the add-on itself.
+        self.updating: Background[None, None] | None = None
+        # This thread makes the latest problem report.
         self.reporting: Background[None, Report] | None = None
         self.starts_at_login: bool | None = None  # None until the node has been asked.
-        # None unless the last submission has failed.
         self.submission_error: FarmError | None = None
         self.warning = ""  # The last submission may leave a warning, as about skipped empty frames.
-        # This sums up the last submission, if that was made in the file chooser.
+        # This is the summary of the last submission, if that was of saved files from the file
+        # chooser.
         self.files_summary = ""
         # This sentence says which frames the last submission keeps, or why it keeps none.
         self.changes = ""
@@ -179,7 +181,7 @@ def _config_folder() -> Path:
 def running():
     """Create the add-on's session for the time in which the add-on is enabled.
 
-    After that, the node completes running submissions by itself.
+    If the add-on is disabled during a submission, the node completes the submission by itself.
     """
     global _session
     _session = Session()

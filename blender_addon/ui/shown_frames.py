@@ -88,7 +88,8 @@ class FLAMENCO_P2P_OT_show_frame(bpy.types.Operator):
                 if known and not listed.metadata.get(RESULTS_FOLDER):
                     with suppress(FarmError):
                         results = [*current.client.outputs(job)]
-                # Without results, a test frame cannot be told from the last version's frames.
+                # Without the list of results, the job's test frames cannot be told from frames that
+                # the last version has left in the folder.
                 is_unsure = not results and listed is not None and listed.awaits_approval
                 if not is_unsure and (newest := newest_frame(folder, pattern, results)):
                     return newest

@@ -236,7 +236,7 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         refuse_second_submission()
         save()
         waiting_tests = replaced_tests(current.watch.view.jobs, request)
-        # The submission warns of this too, since the Render menu submits without showing the panel.
+        # The panel shows this warning, but a submission from the Render menu must show it, too.
         unsaved = unsaved_images_warning()
 
         def submit_members(reporter):
@@ -259,7 +259,8 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
         )
         current.submitted_choices = job_settings.choices(context.scene)
         current.start_submission(request.name, submit_members if members else submit)
-        # If Blender quit now, the node would complete only the job that it has already been given.
+        # The node gets a set's jobs one by one, so Blender must not quit before it has sent them
+        # all.
         if members:
             atexit.register(current.submitting.wait, QUITTING_S)
 
@@ -352,7 +353,7 @@ class FLAMENCO_P2P_OT_replace_frames(Question, bpy.types.Operator):
 
     def invoke(self, context, _event):
         wording = {"confirm_text": "Replace"}
-        # An error without paths is only about retouched frames.
+        # If the error has no paths, all files in question are frames that the artist has retouched.
         if not getattr(session().submission_error, "paths", True):
             wording = {"title": "Some Frames Are Retouched", "confirm_text": "Render"}
         if bpy.app.version < (4, 1):

@@ -54,7 +54,8 @@ def panel_opens():
     """
     global _evaluation_s
     _evaluation_s = 0.0
-    job_settings.mark_stale()  # nothing is evaluated while no panel is visible
+    # The values are old, as nothing is evaluated while no panel is visible.
+    job_settings.mark_stale()
     checks.restart()
     panel_drawn()
 
@@ -210,7 +211,7 @@ def _check_scene(current):
     scene = windows[0].scene
     current.stale |= checks.run_slice(scene) | saved_file.update()
     if job_settings.current_job_type(scene) is None:
-        # Do not use cached job types while the farm may still send newer ones.
+        # The job types may still be those from the cache, so wait for the farm's first answer.
         if not current.watch.view.looking:
             current.stale |= job_settings.apply_job_type(scene) is not None
         return

@@ -45,7 +45,8 @@ HINT = "Right-click any property to add it to a variant"
 
 # This remembers which data-block each name in the variants has led to, so that `find` can follow
 # renamings. There is an entry for each state of the variants' text, since an undo returns to
-# earlier states. A pointer in the file would count as a user, and so keep deleted objects alive.
+# earlier states. Pointer properties in the .blend would not do: they count as users, and so keep
+# deleted objects alive.
 _seen = {}
 
 

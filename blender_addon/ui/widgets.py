@@ -75,7 +75,6 @@ def draw_progress(layout, text, share):
 
 
 def wrap(text, width):
-    """Return a text in lines that fit beside an icon into a panel of this width, in pixels."""
     return textwrap.wrap(text, letters_in(width))
 
 
@@ -98,7 +97,7 @@ def set_picture(picture):
 
 
 def picture_icon():
-    """Return the icon of the prepared picture; 0 if there is none."""
+    """Return the icon id of the picture from `set_picture`; 0 if there is none."""
     return 0 if _picture is None else _previews[PICTURE].icon_id
 
 

@@ -44,7 +44,7 @@ LOOKUP_TIMEOUT_S: Final = 5.0
 REMEMBER_S: Final = 3600.0
 MAX_ALIASES: Final = 100
 
-# The Internet has no such domains: RFC 6761, 6762 (with appendix G) and 8375.
+# These domains do not exist on the Internet; see RFC 6761, 6762 (with appendix G) and 8375.
 _PRIVATE_DOMAINS: Final = (
     *(".local", ".localhost", ".localdomain", ".home.arpa", ".internal", ".intranet"),
     *(".private", ".corp", ".home", ".lan"),
@@ -74,7 +74,9 @@ WRITE_OPERATIONS: Final = frozenset(
 _PROXY_HEADERS: Final = (
     "Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP",
 )  # fmt: skip
-_READINGS: Final = 3  # The system's list of sockets is reread, as a change may hide a line.
+# The system's list of sockets is read this many times, as a line may be missed if the list changes
+# during a read.
+_READINGS: Final = 3
 _IS_OWN_USER: Final[WeakKeyDictionary[asyncio.BaseTransport, bool]] = WeakKeyDictionary()
 
 Endpoint = tuple[str, int]
@@ -91,7 +93,7 @@ class NetworkAccess:
     def __call__(self, address: str, key: bytes = b"") -> bool:
         return (
             self._networks.has(address)
-            # The setting comes before the members, as there may be hundreds of these to check.
+            # The setting is checked first, as checking hundreds of members is slower.
             or self._settings.allows_caller(address)
             or self._cluster.is_admitted_in_vpn(address, key)
             or self._cluster.is_member_address(address)
@@ -125,11 +127,11 @@ class NetworkAccess:
 def is_on_same_network(address: str, host: str) -> bool:
     """Return whether `address` is on the same private network as `host`.
 
-    The network is assumed to have the usual size. If `host` is a public address, the answer is
-    False, because its neighbours are strangers.
+    The network is assumed to be a /24, or a /64 for IPv6. If `host` is a public address, the answer
+    is False, because its neighbours are strangers.
     """
     try:
-        # The shared range of mesh VPNs does not count as private here.
+        # The address range that all mesh VPNs share does not count as private here.
         return parse_ip(host).is_private and private_network_of(host) == private_network_of(address)
     except ValueError:
         return False
@@ -333,7 +335,8 @@ class ReadOnlyVisitors:
     @web.middleware
     async def middleware(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         if has_valid_token(request):
-            context_of(request).client_address = "127.0.0.1"  # The token makes the client local.
+            # With the token, a client counts as local.
+            context_of(request).client_address = "127.0.0.1"
         is_change = request.match_info.route.name in WRITE_OPERATIONS
         if is_change and not caller_of(request).checked and self.is_read_only(request):
             raise NotAllowed(
@@ -454,7 +457,8 @@ def _is_own_socket(client: Endpoint, server: Endpoint) -> bool:
                 # A closed socket has the inode 0, and is listed as if it were root's.
                 if (own, other) == wanted and inode != "0":
                     return int(user) == user_id()
-    return not lists_sockets  # Some sandboxes list no sockets at all, so the user is assumed.
+    # Some sandboxes list no sockets at all. There, the caller is assumed to be this user.
+    return not lists_sockets
 
 
 def _as_listed(end: Endpoint, table: str) -> str:

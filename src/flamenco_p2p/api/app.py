@@ -83,7 +83,8 @@ def make_app(farm: Farm) -> web.Application:
         middlewares=[
             middleware.pretty_json_middleware,
             middleware.error_middleware,
-            # This check may precede the lock, because nodes announce their ids to everybody.
+            # The check of the addressed node's id may come before the lock's check of the caller.
+            # It reveals nothing, as nodes announce their ids to everybody.
             middleware.addressee_middleware,
             gate.middleware,
             access_middleware,

@@ -39,14 +39,16 @@ GATHER_S = 0.05
 MIN_INTERVAL_S: Final = 0.1
 """The shortest time between two events; changes in between are sent together."""
 
-# The pause after an event is this many times as long as making it took, as for a large set of jobs.
+# After an event, the stream pauses this many times as long as making the event took. That spares
+# the node if events are costly, as for a large set of jobs.
 SLOWNESS_FACTOR: Final = 10
 MAX_INTERVAL_S: Final = 1.0
 MANAGER_POLL_S: Final = 0.2  # The stream notices a new manager within this time.
 CLUSTER_POLL_S: Final = 1.0  # Other changes of the cluster cause no event, and are polled for.
 CLUSTER_REFRESH_S: Final = 5.0
 PULSE_S: Final = 1.0
-# The pulse is a real event, because browsers do not pass a stream's comments on to the page.
+# A pulse tells a page that its quiet stream is alive. It is a real event, because browsers do not
+# pass a stream's comments on to the page.
 _PULSE: Final = b"event: pulse\ndata: {}\n\n"
 NO_POSITION: Final = "none"  # A client that resumes from this position gets the full state.
 
@@ -93,7 +95,8 @@ async def stream_state(request: web.Request, farm: Farm) -> web.StreamResponse:
     job = read_job_id(text) if (text := request.query.get("job", "")) else None
     since = request.query.get("since") or request.headers.get("Last-Event-ID") or ""
     response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: EVENT_STREAM_TYPE})
-    # A node that forwards this request serves its own page, perhaps of another version.
+    # If another node has forwarded this request, the client has that node's page, which may be of
+    # another version than this node's.
     page = "" if context_of(request).forwarded else (await asyncio.to_thread(read_page)).version
     with farm.bus.stream() as stream:
         state_stream = _StateStream(farm, request, stream, job, page)
@@ -119,8 +122,9 @@ class _StateStream:
     _last_sent: object = None  # This is the cluster's state as the client last got it.
     _checked_s: float = 0.0
     _sent_s: float = 0.0
-    _took_s: float = 0.0  # Making the last event took this long.
-    # Some changes cause no event, as when a worker leaves a job. They are known up to this time.
+    _took_s: float = 0.0
+    # Some changes cause no event, as when a worker leaves a job. The stream has looked for such
+    # changes up to this time.
     _looked_ms: int = field(default_factory=lambda: clock.now_ms())
 
     @property
@@ -184,8 +188,9 @@ class _StateStream:
     def _advance_position(self) -> None:
         """Move the stream's position to the end of the applied log, if it has missed no event.
 
-        In a merge, the node changes its generation first, and then its tables, without events. A
-        client that resumed from a position of that time would never get the other side's changes.
+        When two parts of a split farm merge, the node first changes to the new generation's log,
+        and then changes its tables without events. A client that resumed from a position of that
+        time would never get the other part's changes.
         """
         cluster = self._farm.cluster
         if cluster.replica.has_own_generation and not self._stream.is_ending:

@@ -140,7 +140,8 @@ class Forwarding:
             )
         if manager.here or policy is not Routing.FRESH_REPLICA or not self._cluster.is_in_touch():
             return manager.here
-        # A lagging node catches up instead of forwarding, as only it can see its output folders.
+        # A node whose copy of the data lags waits until it has caught up. It does not forward the
+        # request, since the manager cannot see this node's output folders.
         replica = self._cluster.replica
         known = parse_log_position(self._cluster, request.headers.get(LOG_POSITION_HEADER, ""))
         index = max(known or 0, replica.applied_index + replica.lag)
@@ -192,7 +193,7 @@ class Forwarding:
             manager = await self._cluster.wait_for_manager(min(left_s, DISCONNECT_POLL_S), failed)
             if manager is not None:
                 if manager == failed:
-                    await asyncio.sleep(RETRY_DELAY_S)  # The pause spares a failing manager.
+                    await asyncio.sleep(RETRY_DELAY_S)  # Do not flood the failing manager.
                 return manager
         raise no_manager_error()
 
@@ -205,7 +206,9 @@ async def add_age_header(request: web.Request, response: web.StreamResponse) -> 
 def _wants_latest(request: web.Request) -> bool:
     """Return whether the answer must contain all changes that were acknowledged so far."""
     if EVENT_STREAM_TYPE in request.headers.get(hdrs.ACCEPT, ""):
-        return False  # Browsers always send "no-cache" for a stream, which brings changes anyway.
+        # Browsers always send "no-cache" for an event stream, so it means nothing there. The stream
+        # brings all later changes anyway.
+        return False
     return "no-cache" in request.headers.get(hdrs.CACHE_CONTROL, "").lower()
 
 
@@ -390,6 +393,6 @@ def format_log_position(cluster: ClusterStatus, index: int) -> str:
 
 
 def parse_log_position(cluster: ClusterStatus, text: str) -> int | None:
-    """Return the index; None if the text is invalid or from another generation."""
+    """Return the index in a log position; None if it is invalid or from another generation."""
     generation, _, index = text.rpartition("-")
     return parse_number(index) if generation == cluster.view().generation.hex() else None

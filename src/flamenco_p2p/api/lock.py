@@ -59,7 +59,8 @@ async def fetch_access(request: web.Request, farm: Farm) -> wire.FarmAccess:
         )
         for name, one in room.waiting().items()
     )  # fmt: skip
-    # A node's own worker names its node only at sign-on. Until then, it is known by its name.
+    # Only workers without a node are listed. A node's own worker names its node only when it signs
+    # on, so until then it is recognized by having the node's name.
     names = {node.name for node in farm.cluster.view().nodes}
     workers = (
         wire.ShownWorker(id=format_id(worker.id), name=worker.name, address=worker.address)
@@ -174,7 +175,8 @@ async def remove_machine(request: web.Request, farm: Farm) -> None:
             remedy="Press “Remove” on another machine's page, or run `flamenco-p2p leave` on "
             "this one.",
         )
-    # Nobody would hear the answer of a removed manager, so another node must take over first.
+    # If the manager removed itself, nobody would hear its answer. So another node must take over
+    # first.
     if node == farm.node_id:
         await farm.departure.hand_over()
         if (manager := farm.cluster.manager()) is None or not manager.here:

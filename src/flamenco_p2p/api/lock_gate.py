@@ -112,7 +112,8 @@ class Gate:
         is_here = is_from_this_machine(request) and not is_proxied(request)
         # Even an open farm identifies callers, as it may be locked while the request runs.
         if not connector.locked:
-            # Whoever locks the farm gets an access link, except for this node's own user.
+            # Whoever locks the farm gets an access link, except for this node's own user. So this
+            # request must tell that user from other users of this machine.
             if is_here and request.match_info.route.name == "lockFarm":
                 is_here = await is_own_user(request)
             if is_here or has_token:
@@ -131,7 +132,7 @@ class Gate:
         return structs.replace(self._link_caller(link_key), key=key)
 
     async def _check_networks(self, transport: asyncio.BaseTransport | None) -> None:
-        """Check this machine's networks for each new connection, as it may just have moved."""
+        """Check this machine's networks for each new connection, as it may have joined another."""
         if transport is not None and transport not in self._hosts:
             self._hosts[transport] = host = host_with_zone(transport)
             await self._lock.connector.policy.look_before_meeting(host)
@@ -153,7 +154,8 @@ class Gate:
         error = self._refusal_by_lock(request, caller)
         if self._lock.connector.locked:
             return error
-        # An open farm has no waiting room, so its manager would let in whoever asks.
+        # Only a locked farm makes applicants wait for approval. An open farm's manager would let in
+        # whoever asks, so a stranger's request to join is refused here.
         asks_to_join = request.method not in SAFE_METHODS and not _is_for_workers(request)
         return closed_network() if error or asks_to_join else None
 
@@ -217,7 +219,8 @@ class Gate:
         while True:
             await self._link_was_used.wait()
             self._link_was_used.clear()
-            with suppress(FarmError):  # After a failure, a link's next use is reported again.
+            # After a failure, the link is reported again when any link is next used.
+            with suppress(FarmError):
                 async with Connection(self._farm.url()) as node:
                     for link in tuple(self._used_links):
                         await node.call("POST", routes.RECORD_LINK_USE.url(link))

@@ -77,7 +77,7 @@ def render_use(farm: Farm) -> wire.UseSettings:
 
 
 async def _change(farm: Farm, change: Struct) -> None:
-    """Save and apply a change of this machine's settings. Each set field names one setting."""
+    """Save and apply the settings of this machine that are not `UNSET` in `change`."""
     given: dict[str, Any] = structs.asdict(change)
     values = checked_settings({key: value for key, value in given.items() if value is not UNSET})
     await asyncio.to_thread(save_settings, farm.files.root.parent, os.environ, values)

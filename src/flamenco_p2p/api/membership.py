@@ -44,8 +44,8 @@ async def get_cluster(request: web.Request) -> wire.Cluster:
 def _unplugging(request: web.Request) -> Unplugging:
     """Return the notice that tells whether this machine can be unplugged from the farm.
 
-    Add-ons before 0.4.0 never look for an update. While the notice is empty, they get advice to
-    update in its place.
+    Add-ons before 0.4.0 never look for an update, but they show this notice. So if there is nothing
+    to say about unplugging, they get advice to update instead.
     """
     is_here = is_from_this_machine(request)
     own = request.app[FARM].missing_nodes.unplugging if is_here else Unplugging()

@@ -269,6 +269,6 @@ async def fetch_job_last_rendered(
 
 async def fetch_global_last_rendered(farm: Farm) -> wire.JobLastRenderedImageInfo | None:
     job = farm.previews.last_job
-    if job is None or await farm.reads.job(job) is None:  # The job may have been deleted since.
+    if job is None or await farm.reads.job(job) is None:
         return None
     return await fetch_job_last_rendered(farm, job)

@@ -39,7 +39,8 @@ from flamenco_p2p.wire.files.transferred_files import MadeFile, MadeFiles
 
 PAGE_SIZE: Final = 500
 CHUNK_BYTES: Final = 1024 * 1024
-FETCH_TIMEOUT_S: Final = 5.0  # The wait is short, as the browser shows an empty page meanwhile.
+# The wait for a file from another node is short, as the browser shows an empty page meanwhile.
+FETCH_TIMEOUT_S: Final = 5.0
 
 _IMAGE_TYPES: Final = {
     ".png": "image/png", ".jpg": "image/jpeg", ".jpeg": "image/jpeg", ".webp": "image/webp",
@@ -116,8 +117,8 @@ def _add_place(
         size = None
     except OSError:  # The file may be there, but locked or unreadable.
         size = output.size
-    # The frames of a scene's own video are deleted once it is made. If this job has not made its
-    # video yet, they were deleted for another job's video, and count as missing.
+    # If a scene's output is a video, its frames are deleted once the video is made. If this job has
+    # not made its video yet, they were deleted for another job's video, and count as missing.
     if size is None and has_video and is_frame_of_video(output.path):
         output.in_video = True
     elif size is None:
@@ -137,7 +138,8 @@ def _add_place(
 def _render_output(farm: Farm, details: ResultDetails, file: OutputFile) -> MadeFile:
     """Return the API's record for a result.
 
-    `file` is the result's own file, or else a substitute that this node has from a split farm.
+    `file` is usually the result's own file. If no node offers that, it may be the picture that the
+    other part of a split farm has rendered for the same frame.
     """
     task, state = details.result.task, details.result.state
     output = MadeFile(
@@ -315,7 +317,8 @@ async def _archive(farm: Farm, folders: Mapping[JobId, str], platform: str) -> A
         entry.external_attr = 0o644 << 16
         with archive.open(entry, "w", force_zip64=True) as target:
             async for chunk in _chunks(farm, file.blob, 0, file.size):
-                await asyncio.to_thread(target.write, chunk)  # A thread computes the checksum.
+                # The write computes a checksum, so it runs in a thread.
+                await asyncio.to_thread(target.write, chunk)
                 yield pipe.take()
     if missing:
         archive.writestr("missing files.txt", "\n".join(missing))

@@ -55,7 +55,7 @@ class _File(NamedTuple):
     place: Blob | Path
     late_ms: int = 0  # The file was written this long after its task's last update.
     size: int = 0  # The size is only set for a file in a shared folder.
-    omitted: str = ""  # If the scene saves frames without an extension, this is the missing one.
+    omitted: str = ""  # If the scene saves frames without a file extension, this is that extension.
 
     @property
     def typed_name(self) -> str:
@@ -244,7 +244,8 @@ async def _files(request: web.Request, task: Task, job: Job) -> list[_File]:
     usable = await farm.transfers.task_files.available_versions(made)
     files = [_File(one.path, one.sha, one.blob) for one in usable]
     if job.spec.checkout is None and task.worker is not None:
-        # Added frames change the name of a video. An older manager has left the planned name.
+        # A video's name changes if frames are added to its job. Under an older manager it does not,
+        # so the planned name is tried next.
         if frame is None and stems:
             named = partial(
                 add_rendered_frames, task.role, task.commands, settings=job.spec.settings

@@ -143,7 +143,8 @@ async def open_frames_folder(request: web.Request, job_id: JobId) -> None:
 async def fetch_set_folder(request: web.Request, farm: Farm, set_id: str) -> wire.FramesFolder:
     """Return the folder that contains the output folders of all jobs of a set.
 
-    The first and the last job differ in everything that varies, so these two are enough.
+    The first and the last job differ in everything that varies within the set, so it is enough to
+    compare their folders.
     """
     jobs = await farm.manager.job_control.jobs_of_set(set_id)
     folders = [await _frames_folder(request, job.id) for job in (jobs[0], jobs[-1])]
@@ -192,7 +193,7 @@ async def _frames_folder(request: web.Request, job_id: JobId) -> str:
 
 
 async def scripted_folder(farm: Farm, job: Job, outputs: str) -> str:
-    """Return the folder of a job's frames if they are not where its settings say, else ""."""
+    """Return where a job's frames are if that differs from the path in its settings, else ""."""
     planned, paths = _planned_folder(job, outputs), await farm.manager.files.first_paths(job.id)
     paths = await asyncio.to_thread(_delivered_names, farm, Path(outputs), paths) or paths
     folder = folder_of_frames(paths, outputs, planned, os_name())
@@ -221,7 +222,8 @@ def _planned_folder(job: Job, outputs: str) -> str:
 
 def _planned_path(job: Job) -> str:
     settings = json.decode(job.spec.settings)
-    if video_folder := settings.get("video_folder"):  # A scene's own video leaves no frames.
+    # If the scene's output is a video, the job leaves only that video, and no frames.
+    if video_folder := settings.get("video_folder"):
         return f"{video_folder}/video"
     path = settings.get(OUTPUT_PATH_SETTING)
     return path if isinstance(path, str) else ""

@@ -33,7 +33,10 @@ T = TypeVar("T", bound=msgspec.Struct)
 READ_BYTES: Final = 16 * 1024
 ITEMS_PER_TURN: Final = 500
 UPLOAD_PAUSE_S: Final = 600.0
-"""Uploaded files stay this long after each request, as the checkout that uses them comes last."""
+"""Uploaded files are kept this long after each request.
+
+Nothing else keeps them until the client creates the checkout that uses them, which it does last.
+"""
 BOOLEAN_VALUES: Final = frozenset(
     ("1", "t", "T", "TRUE", "true", "True", "0", "f", "F", "FALSE", "false", "False")
 )

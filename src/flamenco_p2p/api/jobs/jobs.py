@@ -84,7 +84,8 @@ async def _read_submission(request: web.Request) -> Submission:
     farm = request.app[FARM]
     submitted = wire.parse_submitted_job(await read_json(request))
     stored = encode(msgspec.structs.replace(submitted, keep=UNSET)) if request.query else b""
-    if len(stored) > request_context.MAX_JSON_BYTES:  # Only kept frames may exceed the limit.
+    # Only the list of frames to keep from earlier jobs may exceed the size limit.
+    if len(stored) > request_context.MAX_JSON_BYTES:
         raise request_context.too_large(request_context.MAX_JSON_BYTES)
     tag = _submitted_tag(farm, submitted.worker_tag)
     platform = submitted.submitter_platform

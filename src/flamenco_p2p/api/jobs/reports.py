@@ -33,7 +33,9 @@ MAX_TIMELINE_TTL_S: Final = 120.0
 TIMELINE_TTL_PER_MACHINE_S: Final = 0.5
 FORECAST_TTL_S: Final = 5.0
 
-MAX_ASKED: Final = 16  # Only this many machines are asked, as open pages poll every few seconds.
+# At most this many machines are asked why they lack a program that a job needs, as open pages poll
+# every few seconds.
+MAX_ASKED: Final = 16
 _LACKS_PROGRAM: Final = (WorkerCode.TYPE, WorkerCode.BLENDER, WorkerCode.DEVICE)
 _ALL_LACK_IT: Final = (Code.NO_TYPE, Code.NO_BLENDER, Code.NO_DEVICE)
 
@@ -47,8 +49,8 @@ async def fetch_timeline(request: web.Request, farm: Farm) -> web.Response:
     if not hours or hours > MAX_HOURS:
         raise Refused(f"The `hours` must be a number from 1 to {MAX_HOURS}.")
     span_s = hours * 3600
-    # The cache lasts for about one pixel of the timeline. In a small farm it is shorter, because
-    # computing the timeline costs little there.
+    # The answer is cached for the time that one pixel of the timeline stands for. In a small farm
+    # it is cached for less, because computing the timeline costs little there.
     machines_s = TIMELINE_TTL_PER_MACHINE_S * len(farm.manager.live_state.workers)
     ttl_s = min(MAX_TIMELINE_TTL_S, span_s / TIMELINE_SLOTS, machines_s)
     render = partial(_timeline, farm.manager, span_s * 1000)

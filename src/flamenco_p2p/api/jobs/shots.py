@@ -129,7 +129,8 @@ async def render_job_again(
             scene=str(source.job["settings"].get("scene", "")),
         )  # fmt: skip
     run = farm.submissions.begin_shots(order)
-    await asyncio.wait([run.task])  # Unlike a plain await, this lets it go on if the page closes.
+    # Unlike a plain await, this lets the submission go on if the page is closed.
+    await asyncio.wait([run.task])
     for failure in run.view.failures:
         raise Refused(failure.message, remedy=failure.remedy)
     if not run.view.job_ids and run.view.warning:  # No frame has changed, so no job was made.
@@ -163,4 +164,5 @@ async def comparing(farm: Farm, job: JobId) -> AsyncIterator[tuple[Comparison, J
 
 
 def _data_dir(farm: Farm) -> Path:
-    return farm.submissions.context.folder.parent  # `open_submissions` puts it in the data folder.
+    # `open_submissions` puts its folder directly into the data folder.
+    return farm.submissions.context.folder.parent

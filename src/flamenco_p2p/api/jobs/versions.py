@@ -80,7 +80,8 @@ async def revert_to_job(request: web.Request, farm: Farm, job_id: JobId) -> Reve
         raise obstacle
     try:
         done = await farm.transfers.reverts.revert(job_id)
-    except output_folder.Unwritable as error:  # Clients would keep retrying this error's 503.
+    # This error has status 503, which clients would keep retrying, so it becomes a `Conflict`.
+    except output_folder.Unwritable as error:
         raise Conflict(error.problem, remedy=error.remedy) from error
     finally:
         farm.transfers.folder_reader.forget_answers()
@@ -131,7 +132,7 @@ async def _obstacle(request: web.Request, farm: Farm, job: Job) -> Refused | Non
 
 
 async def _not_the_artists_copy(request: web.Request, farm: Farm, job: Job) -> Refused | None:
-    """Return why the caller cannot get the farm's copies of a job into its folders, or None."""
+    """Return why the caller cannot have a job's stored files put into its folders, or None."""
     if (checkout := job.spec.checkout) is None:
         return Conflict(
             "The farm has no copies of this version, as it was rendered in a shared folder.",

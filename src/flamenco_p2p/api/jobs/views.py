@@ -51,7 +51,8 @@ async def fetch_set_view(request: web.Request, farm: Farm, set_id: str) -> JobVi
         for at, one in enumerate(members)
         if one.job.tally.done or one.summary.warnings or one.summary.failure
     ]
-    for at in {lead, *notable[-MAX_READ_JOBS:]}:  # The newest jobs may still lack their files.
+    # The newest jobs are preferred, as their result files may not have been delivered yet.
+    for at in {lead, *notable[-MAX_READ_JOBS:]}:
         facts = await reports.with_results(members[at])
         members[at] = await _explained(request, farm, facts, with_reasons=at == lead)
     return set_view(members, arrived, MAX_SET_NOTICES)
@@ -80,14 +81,16 @@ async def _with_delivery(request: web.Request, farm: Farm, facts: JobFacts) -> J
         delivery = delivery.with_values(cause=causes[0])
     late = facts.transfers.results if files.undelivered else None
     if late and not (late.receiver == farm.node_id and farm.transfers.problem_of(job.id)):
-        delivery = None  # This notice would repeat the one about late results.
+        delivery = None  # The notice about late results already says the same.
     transfers = replace(facts.transfers, results=late)
     return replace(facts, delivery=delivery, undelivered=files.undelivered, transfers=transfers)
 
 
 async def _reasons(farm: Farm, job: JobId) -> Sequence[Reason]:
     if (manager := farm.cluster.manager()) is not None and not manager.here:
-        with suppress(FarmError, TimeoutError):  # This node knows most of the reasons, too.
+        # If the manager does not answer, this node explains the wait itself, as it knows most
+        # reasons.
+        with suppress(FarmError, TimeoutError):
             async with asyncio.timeout(MANAGER_TIMEOUT_S):
                 url, route = manager.url.rstrip("/"), routes.EXPLAIN_WAITING_JOB
                 return read_waiting_reasons(
