@@ -121,7 +121,8 @@ async def options_middleware(request: web.Request, handler: Handler) -> web.Stre
     response = web.Response(status=204)
     no_such_method = request.match_info.http_exception
     if isinstance(no_such_method, web.HTTPMethodNotAllowed):
-        # A fixed path such as /jobs/types does not have the methods of /jobs/{job_id}.
+        # For a fixed path such as /jobs/types, aiohttp would also list the methods of
+        # /jobs/{job_id}.
         methods_of_path = {
             route.method
             for route in request.app.router.routes()
@@ -190,7 +191,8 @@ async def requester_middleware(request: web.Request, handler: Handler) -> web.St
     try:
         return await handler(request)
     finally:
-        CURRENT_REQUESTER.reset(token)  # Later requests of this connection share the context.
+        # Later requests on this connection must not inherit this requester.
+        CURRENT_REQUESTER.reset(token)
 
 
 def _requester_machine(request: web.Request) -> str:

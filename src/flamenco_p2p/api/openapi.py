@@ -77,7 +77,9 @@ _BINARY: Final[Schema] = {"type": "string", "format": "binary"}
 _LEFT_OUT: Final = (
     *("contentEncoding", "prefixItems", "propertyNames"),  # OpenAPI 3.0 lacks these keywords.
     *("exclusiveMinimum", "exclusiveMaximum"),  # These are numbers in 3.1, but booleans in 3.0.
-    "default",  # OpenAPI Generator writes invalid code for some defaults, and sends the others.
+    # OpenAPI Generator writes invalid code for some defaults. Its clients would send all other
+    # defaults with each request.
+    "default",
     "pattern",  # OpenAPI Generator fails to make examples for some patterns.
 )
 

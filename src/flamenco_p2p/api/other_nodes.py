@@ -32,7 +32,8 @@ COMMAND_TIMEOUT_S: Final = 150.0
 
 SAMPLE_INTERVAL_S: Final = 15
 MAX_SAMPLES: Final = 80  # The samples cover twenty minutes.
-GPU_SAMPLING_S: Final = 120.0  # The GPU is measured this long after a request for the history.
+# After a request for the load history, the GPU is measured for this many seconds.
+GPU_SAMPLING_S: Final = 120.0
 
 COMMAND_LOCK: Final = web.AppKey("command_lock", asyncio.Lock)
 NODE_CLIENT: Final = web.AppKey("node_client", aiohttp.ClientSession)
@@ -55,7 +56,8 @@ async def forward_to_node(request: web.Request, url: str) -> web.Response:
     target = url.rstrip("/") + request.path
     body = await read_body(request) if request.body_exists else None
     headers: dict[str, str] = {hdrs.CONTENT_TYPE: request.content_type} if body else {}
-    # Name the intended node. Another node at its address would forward the request to itself.
+    # The header names the intended node. If another node has taken over its address, that node
+    # would otherwise forward the request to itself.
     headers[ADDRESSEE_HEADER] = request.match_info["node_id"]
     try:
         async with request.app[FARM].lock.connector.request(
@@ -81,7 +83,8 @@ async def first_success(
 
     Return None if no node has succeeded.
     """
-    if ADDRESSEE_HEADER in request.headers:  # The caller is a node that tries the others itself.
+    # Another node has passed this request on, and tries the remaining nodes itself.
+    if ADDRESSEE_HEADER in request.headers:
         return None
     timeout = aiohttp.ClientTimeout(sock_read=COMMAND_TIMEOUT_S, sock_connect=CONNECT_TIMEOUT_S)
     part = {"Range": request.headers[hdrs.RANGE]} if hdrs.RANGE in request.headers else {}
@@ -107,7 +110,7 @@ async def first_success(
 
 
 class LoadHistory:
-    """Records this machine's load over the last minutes. The disk of `folder` is measured."""
+    """Records this machine's load over the last minutes, with the free space at `folder`."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -130,7 +133,7 @@ class LoadHistory:
         return await asyncio.to_thread(hardware.load, self._folder, of_graphics=with_gpu)
 
     def history(self, machine_hardware: Hardware) -> MachinePast:
-        """Return the load of the last minutes, and measure the GPU for a while."""
+        """Return the load of the last minutes, and include the GPU in the next samples."""
         self._sample_gpu_until_s = clock.steady_s() + GPU_SAMPLING_S
         busy = [
             Busy(

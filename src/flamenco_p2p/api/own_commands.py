@@ -17,7 +17,7 @@ async def run_command(
 
     Raises `InternalError` if it cannot start.
     """
-    # This slow import is put off, so that a starting node can do it in a thread.
+    # This import is slow. Doing it only here lets a starting node load the module in a thread.
     from flamenco_p2p.worker import process
 
     folder = farm.files.root.parent

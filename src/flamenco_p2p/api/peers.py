@@ -31,12 +31,14 @@ from flamenco_p2p.wire.files import peers as wire
 log = logging.getLogger(__name__)
 
 CLOSE_TIMEOUT_S = 1.0
-WRITE_TIMEOUT_S = 20.0  # A slower receiver is disconnected, as other nodes wait for their turn.
+# A receiver that takes longer for one write is disconnected, as other nodes wait for their turn.
+WRITE_TIMEOUT_S = 20.0
 GENERATION_ID_BYTES = 16
 
 _WRITE_BYTES = 256 * 1024
 
-# A node may take this long to read a page of the list, because it downloads files in between.
+# A node may take this long to read one page of the list of logs and pictures, because it downloads
+# the listed files in between.
 ARTIFACT_WRITE_TIMEOUT_S = 60.0
 
 
@@ -49,7 +51,7 @@ async def connect_peer(request: web.Request, farm: Farm) -> web.StreamResponse:
 
 
 async def ping_peer() -> None:
-    """Answer nothing; the middlewares have checked the caller and the addressee."""
+    """Send an empty answer, which proves that the caller has reached the node that it meant."""
 
 
 async def relay_connection(request: web.Request, farm: Farm) -> web.StreamResponse:
@@ -168,7 +170,8 @@ async def serve_blob(request: web.Request, farm: Farm) -> web.StreamResponse:
                 )
             return response
         if request.transport is not None:
-            # Without a buffer, `drain` returns only when all headers are sent.
+            # With a buffer limit of 0, `drain` waits until the headers are sent, so that the file's
+            # bytes cannot overtake them.
             request.transport.set_write_buffer_limits(0)
         writer = await response.prepare(request)
         if writer is not None and request.method != hdrs.METH_HEAD:

@@ -140,10 +140,11 @@ class Farm(Struct, frozen=True, kw_only=True):
     snapshots: SnapshotServer
     token: str  # Only the programs of this machine's user know the token.
     departure: Departure
-    stop: Callable[[], None]  # Stops this node.
+    stop: Callable[[], None]
     artifact_replication: ArtifactSync
     worker: Callable[[], WorkerService | None]  # Returns None if this machine does not render.
-    problems: Callable[[], tuple[str, ...]]  # Returns what this node fails to do for the farm.
+    # Returns messages about the duties that this node fails to do for the farm.
+    problems: Callable[[], tuple[str, ...]]
     channels: Mapping[str, Channel]
     output_folders: OutputFolders
     submissions: Submissions
@@ -183,15 +184,19 @@ FARM: Final = web.AppKey("farm", Farm)
 
 
 class RequestContext(Struct):
-    """What a node knows about a request. It lasts while the request is sent to several managers."""
+    """What a node knows about a request, kept while it retries the request at another manager."""
 
-    client_address: str  # This is the original client's, even if a node has forwarded the request.
+    # This is the address of the original client, even if a node has forwarded the request.
+    client_address: str
     forwarded: bool
     resent: bool
     began_s: float
-    request_id: RequestId | None = None  # The first node sets it, and new ids derive from it.
+    # The idempotency key, set by the first node that gets the request. The ids of things that the
+    # request creates derive from it.
+    request_id: RequestId | None = None
     body: bytes | None = None
-    body_started: bool = False  # True once a part of the body was read and not kept.
+    # True once a part of the body was streamed, so that the body cannot be read again.
+    body_started: bool = False
     data_age_s: float | None = None  # None unless the client must be told that the data may be old.
 
 
@@ -204,7 +209,7 @@ def caller_of(request: web.Request) -> Caller:
 
 
 def is_stranger(request: web.Request) -> bool:
-    """Return whether the farm is locked or closed, and the caller may know nothing of it."""
+    """Return whether the caller may learn nothing about the farm, being locked out or untrusted."""
     return caller_of(request).checked and caller_of(request).role is Role.OPEN
 
 
@@ -259,7 +264,7 @@ def json_response(body: Any, *, status: int = 200) -> web.Response:
 
 
 def empty_response(status: int = 204) -> web.Response:
-    """Return a response without body or content type; Flamenco's worker would refuse a type."""
+    """Return a response with no body and no content type, as Flamenco's worker requires."""
     return web.Response(status=status)
 
 

@@ -81,8 +81,8 @@ class HttpServer:
                 if site in runner.sites:
                     await site.stop()
                 if port == last or error.errno not in PORT_NOT_FREE:
-                    # `strerror` omits what asyncio adds to the message. It cannot explain the
-                    # errors of host names, whose numbers are negative.
+                    # `os.strerror` gives the reason without the text that asyncio adds. It does not
+                    # know the errors of resolving a host name, whose numbers are negative.
                     number = error.errno or 0
                     reason = os.strerror(number) if number > 0 else error.strerror
                     raise Refused(
@@ -158,7 +158,7 @@ class OnePortRunner(web.AppRunner):
 
     @property
     def server(self) -> web.Server:
-        """The protocol factory that sites call for each new connection."""
+        """The protocol factory that aiohttp calls for each new connection."""
         return cast(web.Server, lambda: _NewConnection(self))
 
     def http(self) -> web.Server:
@@ -228,8 +228,9 @@ class _NewConnection(asyncio.Protocol):
         loop = asyncio.get_running_loop()
         try:
             context = await self._runner.context()
-            # `start_tls` installs its protocol in the loop's next round, and begins to read in the
-            # round after. The bytes that have already been read must be replayed in between.
+            # `start_tls` installs its protocol in the event loop's next iteration, and begins to
+            # read in the one after. The bytes that have already been read must be replayed in
+            # between.
             loop.call_soon(loop.call_soon, self._replay_first_bytes)
             secure = await loop.start_tls(
                 self._transport, self, context, server_side=True, ssl_handshake_timeout=_HANDSHAKE_S
@@ -241,7 +242,8 @@ class _NewConnection(asyncio.Protocol):
             self._finish()
             self._transport.abort()
         else:
-            # This also passes on a request that has arrived together with the end of the handshake.
+            # The first HTTP request may have arrived with the end of the TLS handshake. It is
+            # handed over, too.
             self._hand_over(secure)
 
     def _replay_first_bytes(self) -> None:

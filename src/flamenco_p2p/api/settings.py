@@ -223,7 +223,9 @@ async def find_blender_exe_path(request: web.Request) -> list[wire.BlenderPathCh
     """
     blenders: Sequence[BlenderProgram] = ()
     if (worker := request.app[FARM].worker()) is not None:
-        search = worker.programs  # The search may still run, and must not be cancelled from here.
+        # The worker's search for installed Blenders may still run. A time-out here must not cancel
+        # it.
+        search = worker.programs
         done, _ = await asyncio.wait([search], timeout=SEARCH_TIMEOUT_S)
         if done and not search.cancelled():
             blenders = search.result().blenders

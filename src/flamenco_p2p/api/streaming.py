@@ -127,7 +127,7 @@ async def send_chunks(
 class ResponseCache(Generic[T]):
     """Caches computed responses until they expire.
 
-    There are only a few keys, so their locks are never removed.
+    Each cache key has a lock. These locks are never removed, as there are only a few keys.
     """
 
     def __init__(self) -> None:

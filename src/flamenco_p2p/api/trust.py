@@ -24,7 +24,7 @@ async def add_trusted_networks(farm: Farm, body: wire.HomeNetworks, key: Request
 
 @web.middleware
 async def choice_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """After a person has trusted networks, record that choice on the node that they have asked.
+    """Record a person's choice to trust networks on the node to which the person has sent it.
 
     The handler cannot do this, because it runs on the manager, which may be on another network.
     """

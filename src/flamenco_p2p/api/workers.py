@@ -42,7 +42,8 @@ from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.wire import tasks as wire_tasks
 from flamenco_p2p.wire import workers as wire
 
-OWN_USER_AGENT = "flamenco-p2p/"  # Such workers upload a thumbnail of each frame themselves.
+# Workers with this user agent upload a thumbnail of each frame themselves.
+OWN_USER_AGENT = "flamenco-p2p/"
 IMAGE_TYPES = frozenset({"image/jpeg", "image/png"})
 SIGN_ON_RETRY_S = 0.5
 MAX_SECRET_BYTES = 72  # Flamenco's manager has the same limit.
@@ -90,7 +91,7 @@ async def sign_on(request: web.Request, farm: Farm, worker: WorkerId) -> wire.Wo
             raise
         except TemporarilyUnavailable:
             if client_disconnected(request):
-                raise  # The worker will send a new request.
+                raise  # The worker has given up on this request, and will send a new one.
             await asyncio.sleep(SIGN_ON_RETRY_S)
             continue
         return wire.WorkerStateChange(status_requested=status)
@@ -170,7 +171,8 @@ async def _assignment_response(
     commands = await farm.manager.dispatch.commands_of(assignment, worker)
     lease = farm.manager.live_state.claims.lease_of(worker, assignment.task)
     steps = 0 if lease is None else lease.steps_done
-    # A second attempt may begin after the job has ended, when only the tables have the job.
+    # A second attempt at a task may begin after its job has ended. The job is then no longer in
+    # memory, and is read from the database.
     job_id = assignment.task.job
     job = farm.manager.live_state.jobs.get(job_id) or await farm.reads.job(job_id)
     is_own = job is not None and farm.manager.live_state.is_own(worker, job)
@@ -217,7 +219,7 @@ async def task_output_produced(request: web.Request, farm: Farm, worker: WorkerI
         raise Refused("The picture is empty.")
     making = farm.previews.add(task.key.job, picture)
     if task.role is TaskRole.SLICE and task.frames.isdecimal():
-        # The first preview is the largest. It shows all ranges of the image that are done so far.
+        # The first preview is the largest. It shows all finished parts of the divided image.
         for part in (await asyncio.shield(making))[:1]:
             await _store_as_thumbnail(farm, task.key, int(task.frames), farm.files.part(part))
     frame = task.frames if task.role.shows_frames else ""

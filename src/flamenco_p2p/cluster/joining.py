@@ -48,7 +48,7 @@ async def join_by_address(membership: Membership, named: Address) -> Meeting:
         return Meeting(outcome="locked")
     async with membership.joining, _as_requested(membership, at):
         met = await _shake_hands(membership, at)
-        # A new node takes over the other farm's name after a refusal, so a second try can work.
+        # After a refusal, an unused node adopts the other farm's name, so a second try can work.
         if isinstance(met, ForeignNode):
             met = await _shake_hands(membership, at)
         if isinstance(met, Greeting):
@@ -76,7 +76,8 @@ async def _knock(membership: Membership, named: Address) -> tuple[Address, Answe
         f"No machine is called “{named.host}” on this network.",
         remedy="Enter the address that its own page shows under “Add a machine”.",
     )
-    # The id lets a farm that refuses this address recognise a member, and offer to allow it.
+    # With this node's id, a farm that refuses this address can recognise a member, and offer a
+    # person to allow the address.
     headers = {NODE_HEADER: format_id(membership.node)}
     for at in await resolve(named):
         try:

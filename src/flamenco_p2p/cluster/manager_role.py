@@ -26,7 +26,7 @@ INHERITED_DELAY_VOTER_S, INHERITED_DELAY_LEARNER_S = 60.0, 300.0
 
 MAINTENANCE_INTERVAL_S = 2.0
 ONLINE_S = 5.0
-# Members that are away for longer do not keep the farm's tables at an old level.
+# Members that are away for longer no longer keep the farm's tables from being upgraded.
 IGNORE_ABSENT_AFTER_S = 7 * 86_400.0
 LEVEL_WAIT_FILE = "level-wait.json"
 
@@ -36,7 +36,7 @@ class ManagerRole(Protocol):
         """Manage the farm; assign no tasks of existing jobs for `inherited_wait_s`."""
 
     def release_inherited_jobs(self) -> None:
-        """Assign tasks of existing jobs now, because no other part of a split farm does so."""
+        """Assign tasks of existing jobs now, since no other part of a split farm works on them."""
 
     async def stop_managing(self) -> None: ...
 
@@ -45,7 +45,11 @@ class ManagerRole(Protocol):
 
 
 class LeaderDuties:
-    """Runs the manager while this node leads, and keeps the farm's id, members, level and log."""
+    """Runs the manager while this node is the leader, and does the leader's housekeeping.
+
+    That is to give a new farm its id, register members, upgrade the tables to a newer level
+    (version), and tell the log's compaction which entries members still need.
+    """
 
     def __init__(self, membership: Membership, cluster_status: ClusterStatus) -> None:
         self._membership, self._replica = membership, membership.replica
@@ -134,7 +138,8 @@ class LeaderDuties:
         levels = {self._membership.node: self._membership.level} | {
             node: greeting.feature
             for node, greeting in self._membership.greetings.items()
-            if greeting.feature >= known  # Nodes below the farm's level take no part anyway.
+            # Nodes that are too old for the present tables take no part anyway.
+            if greeting.feature >= known
             and now_s - self._membership.last_seen_s.get(node, now_s) < IGNORE_ABSENT_AFTER_S
         }
         level = min(levels.values())
@@ -145,7 +150,7 @@ class LeaderDuties:
             log.info("the farm is at level %d now", level)
 
     async def _awaits_unmet_members(self) -> bool:
-        """Return whether to keep waiting for members whose versions this run has not learned.
+        """Return whether upgrading the tables must wait for members not met since this node began.
 
         The wait lasts a week, also across restarts.
         """
@@ -167,7 +172,7 @@ def _waiting_since_ms(path: Path, level: int) -> int:
 
 
 def _inherited_jobs_delay_s(status: e.RaftStatus) -> float:
-    """Return how long a minority of the farm leaves existing jobs alone.
+    """Return how long a cut-off minority of the farm assigns no tasks of existing jobs.
 
     The other part of the farm may work on these jobs. Without the delay, workstations that an
     access point has cut off from each other would all render the same job. The delay ends early if

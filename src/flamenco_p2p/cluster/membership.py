@@ -42,8 +42,11 @@ log = logging.getLogger(__name__)
 # keep their place in the address book.
 MAX_TOLD = 4
 REFUSAL_VALID_S = 5.0
-TEMPORARY_KEPT_S = 10.0  # This is longer than a handshake takes.
-NAMED_HOST_S = 600.0  # A person may take a while to accept the other farm.
+# A disconnected temporary node is remembered this long, which is longer than a handshake takes.
+TEMPORARY_KEPT_S = 10.0
+# A machine in a VPN that a person has named may connect for this long, as the person may take a
+# while to accept the other farm.
+NAMED_HOST_S = 600.0
 
 # Version 0.1.0 wrote this file before it deleted its data, to find its farm again.
 FARMS_TO_REJOIN = "returns-to"
@@ -82,7 +85,7 @@ class Membership(NetworkPolicy):
         self._named_until_s: dict[str, float] = {}
         self.networks.listen(self._on_networks_changed)
         self.lock.connector.policy = self
-        self.cards: tuple[NetworkCard, ...] = ()  # This machine's cards, for Wake-on-LAN.
+        self.cards: tuple[NetworkCard, ...] = ()  # This machine's network cards, for Wake-on-LAN.
         self._addresses: tuple[str, ...] = ()
         self._left = self._to_rejoin = frozenset[bytes]()
         self._requested_farm = ""  # The name of the farm that a person told this node to join.
@@ -103,7 +106,8 @@ class Membership(NetworkPolicy):
         self.incompatible_nodes: dict[NodeId, ForeignNode] = {}
         self._invited_by: frozenset[FarmId] = frozenset()
         self.is_outside = False  # True if this machine is outside its locked farm's network.
-        self.joining = asyncio.Lock()  # This lock is held while a person joins by address.
+        # This lock is held while this node joins a farm at an address that a person has entered.
+        self.joining = asyncio.Lock()
         self.transport: Transport
         # Tells whether the farm's settings allow callers from an IP address.
         self.allows_caller: Callable[[str], bool] = lambda _: False
@@ -183,7 +187,7 @@ class Membership(NetworkPolicy):
             case NodeChanged(node=node, name=name, public_key=key):
                 self.nodes[node] = (name, key)
                 self.removed.discard(node)
-                # A new member that is connected already may confirm a network.
+                # If the new member is connected already, its presence may make a network trusted.
                 self.networks.update()
             case TrustedNetworkAdded(fingerprint=network_id):
                 self.networks.follow_farm({*self.networks.of_farm, network_id})
@@ -261,7 +265,7 @@ class Membership(NetworkPolicy):
             return f"This is another farm, “{self.farm_name}”."
         self.greetings[greeting.node] = greeting
         if greeting.temporary:
-            # The node must be forgotten again even if the rest of the handshake fails.
+            # With this time, the temporary node is forgotten later even if its handshake fails.
             self.last_seen_s[greeting.node] = clock.steady_s()
         self.foreign_nodes.pop(greeting.node, None)
         return None
@@ -277,7 +281,7 @@ class Membership(NetworkPolicy):
         return node in self.greetings and self.greetings[node].temporary
 
     def can_merge_into(self, node: NodeId) -> bool:
-        """Return whether a node's program can read the rows that this node would bring."""
+        """Return whether a node's program is new enough for this node to merge its data into it."""
         theirs = self.greetings.get(node)
         if self.config.temporary and theirs is not None and theirs.feature < FAIR_FAILURES:
             return False  # An older leader would make this temporary node a voter.
@@ -288,7 +292,8 @@ class Membership(NetworkPolicy):
         return self.networks.trusts(self.networks.nearby.network_id_for(address))
 
     async def look_before_meeting(self, host: str) -> None:
-        # While a peer is heard at `host`, this machine cannot have left the network they share.
+        # While a peer is heard at `host`, this machine is still on the same network, so its
+        # networks need not be read again.
         since_s, peers = clock.steady_s() - FRESH_S, self.transport.peers.all_connections()
         is_heard = any(one.address.host == host and one.heard_s > since_s for one in peers)
         if not (is_heard or self.lock.connector.locked):
@@ -328,8 +333,8 @@ class Membership(NetworkPolicy):
                 self._record_details(self.greetings[peer.node])
 
     def _record_address(self, peer: Connection) -> None:
-        # The dialled port is recorded, as a router may forward another port than the greeting
-        # names.
+        # The port that was dialled is recorded instead of the one in the peer's greeting, as a
+        # router may forward another port to the peer.
         if peer.address.port:
             self.address_book.record_reached(peer.node, peer.name, peer.address)
 
@@ -355,7 +360,8 @@ class Membership(NetworkPolicy):
         self.address_book.record_cards(greeting.node, greeting.cards)
 
     def on_foreign_node(self, greeting: Greeting, url: str) -> None:
-        # A temporary node has no farm to accept, and reports its failure to join itself.
+        # A temporary node has no farm that a person could accept, so it is not listed. It reports
+        # by itself that it cannot join.
         if greeting.temporary:
             return
         if greeting.node not in self.foreign_nodes:
@@ -435,7 +441,7 @@ class Membership(NetworkPolicy):
         nearby = self.networks.nearby
         self.lock.connector.forget_all()
         self.transport.on_access_changed()
-        # With a fixed host, a person has already chosen the network to use.
+        # If the node serves on one fixed address, a person has already chosen the network to use.
         if self.config.host in ALL_INTERFACES:
             self.transport.peers.tunnels = nearby.tunnels
             if (addresses := nearby.addresses()) != self._addresses:

@@ -96,7 +96,8 @@ class ClusterService:
             self.departure.hand_over, self._snapshot_schedule.replace_tables,
         )  # fmt: skip
         self.data_loss = recovery.DataLossNotice(folder)
-        # These events of the transport and the replica concern only one component each.
+        # These events of the transport and the replica go straight to the one component that needs
+        # them.
         self.on_locked_out = self.applicant.on_locked_out
         self.on_state_hash = self.consistency_check.on_peer_hash
         self.on_own_state_hash = self.consistency_check.on_own_hash
@@ -180,7 +181,7 @@ class ClusterService:
         return [power, discovery.run()]
 
     def _announcement(self) -> Announcement:
-        # The names stay empty, as everybody on the network can read an announcement.
+        # The names of the node and the farm stay empty, as everybody on the network can read them.
         return Announcement(
             node=self._node, life=secrets.token_bytes(LIFE_BYTES), name="", farm="",
             version=__version__, port=self.membership.port(),
@@ -190,7 +191,8 @@ class ClusterService:
         """Return the state from disk with which the consensus core starts.
 
         It includes how long to look for other nodes first, if there may be any. A node with old
-        data also leaves a takeover to other nodes for longer.
+        data also waits longer before it takes over a farm without a majority, so that others go
+        first.
         """
         is_new = opened.hard_state is None
         voters = {node_id_of(voter) for voter in opened.snapshot.voters}

@@ -43,14 +43,16 @@ BACKUP_INTERVAL_S = 10.0
 BACKUP_BYTES_PER_S = 50_000  # Large tables are backed up less often, to limit the wear of the disk.
 MAX_FINAL_BACKUP_BYTES = 32 * 1024 * 1024
 
-BYTES_PER_S: Final = 30_000_000  # This limit is shared by all snapshots that this node sends.
+# All snapshots that this node sends at the same time share this rate.
+BYTES_PER_S: Final = 30_000_000
 MAX_CONCURRENT: Final = 2
 CHUNK_BYTES: Final = 256 * 1024
 
 DOWNLOAD_CHUNK_BYTES: Final = 512 * 1024
 STALL_TIMEOUT_S: Final = 60.0  # A download fails after this time without progress.
 RETRY_S: Final = 1.0
-READ_TIMEOUT_S: Final = 30.0  # The other node may have to make the snapshot first.
+# This is long because the other node may have to make the snapshot before it answers.
+READ_TIMEOUT_S: Final = 30.0
 CONNECT_S: Final = 3.0
 REPLACEMENT_FOLDER: Final = "replacement"
 
@@ -200,7 +202,7 @@ class SnapshotStore:
         self._newest = next(matching, None)
 
     def reset(self) -> None:
-        """Forget earlier snapshots, because the tables were replaced by another generation's."""
+        """Forget earlier snapshots, as the tables were replaced by those of another history."""
         self._newest = None
 
     async def make(self) -> None:

@@ -32,14 +32,15 @@ POLL_S = 0.1
 OWN_ROLE_POLL_S = 1.0
 FOREIGN_FARMS_SHOWN_S = 600.0
 REDIAL_WITHIN_S = 40.0  # A node that was rejected dials again within this time.
-REFUSED_SHOWN_S = 60.0  # A refused member keeps calling, so it stays shown while it runs.
+# A refused member is shown this long after its last call. It keeps calling while it runs.
+REFUSED_SHOWN_S = 60.0
 STANDBYS = 3
 START_WAIT_S = 5.0
 RECOVERY_WAIT_S = 10.0
 DISK_FULL = "its disk is full, so it cannot keep a copy of the farm's data; free some space"
 TOO_OLD = "its version is too old for the farm's data; update it"
-# A node with a copied data folder may wait this long for its log to be confirmed, as the original
-# node may be the leader.
+# A starting node waits this long for its log to be confirmed, and then answers from its older
+# tables. With a copied data folder it may wait in vain, as the original node may be the leader.
 COPIED_FOLDER_WAIT_S = 15.0
 
 
@@ -90,7 +91,8 @@ class ClusterStatus:
         if not await clock.wait_for(self._started, within_s):
             is_new = clock.steady_s() - self._began_s < COPIED_FOLDER_WAIT_S
             if self.replica.tables.is_replaying_log and (is_new or not self.replica.applied_index):
-                # The data will be complete soon, or is still empty and of no use.
+                # Refusing is better than old data here, as the log will be applied soon, or the
+                # tables are still empty.
                 raise _still_recovering()
         self._started.set()
 
@@ -187,7 +189,8 @@ class ClusterStatus:
         """Return whether another member runs within reach, without relying on a connection."""
         membership = self._membership
         if clock.steady_s() - membership.transport.admission.member_failed_s < REDIAL_WITHIN_S:
-            # A member has just tried to connect. Behind a firewall, it would answer no request.
+            # A member has just tried to connect, which is proof enough. If it is behind a firewall,
+            # it would not answer the requests below.
             return True
         # A refusal proves a member only in a locked farm: any open farm refuses foreign networks.
         signs = (HTTPStatus.OK, HTTPStatus.FORBIDDEN if membership.lock.connector.locked else None)
@@ -311,7 +314,8 @@ class ClusterStatus:
         newest = max((m.match_index for m in members.values()), default=self.replica.applied_index)
         learners = [n for n, m in members.items() if not m.voter and m.silence_s < OFFLINE_AFTER_S]
         standbys = set(sorted(n for n in learners if not membership.never_votes(n))[:STANDBYS])
-        # A node that has just entered a locked farm still has the members of its former farm.
+        # Only admitted nodes count: just after entering a locked farm, this node's tables still
+        # list the members of its former farm.
         known = membership.nodes.items()
         admitted = (node for node, (_, key) in known if self._membership.lock.connector.admits(key))
         nodes = {self._node, *admitted, *membership.transport.connected()}
@@ -369,7 +373,7 @@ class ClusterStatus:
         return peer is not None and peer.peer_greeting.feature < self._membership.farm_level
 
     def older_members(self) -> dict[str, str]:
-        """Return the names and versions of the nodes that may keep the farm from a newer level."""
+        """Return the names and versions of the nodes that may delay an upgrade of the tables."""
         membership = self._membership
         return {
             one.name: one.version
@@ -436,7 +440,7 @@ class ClusterStatus:
         now_s = clock.steady_s()
         for node, foreign_node in self._membership.foreign_nodes.items():
             if node in self._membership.removed:
-                # This node has left the farm, and returns only if it accepts the farm itself.
+                # That node has left this farm. It returns only if a person accepts this farm there.
                 continue
             farms = foreign_node.greeting.farms
             if now_s - foreign_node.seen_s < FOREIGN_FARMS_SHOWN_S and farms:
@@ -471,7 +475,7 @@ class ClusterStatus:
         yield from self._version_notes([peer.peer_greeting for peer in peers])
 
     def _absences(self, nodes: Sequence[NodeView]) -> Iterator[str]:
-        """Yield the notes about absent machines, which are normal: a closed laptop causes them."""
+        """Yield the notes about absent machines. These are no faults: a laptop may be closed."""
         status, membership = self.replica.status, self._membership
         if missing := [self._name_of(voter) for voter in self._missing_voters()]:
             yield (

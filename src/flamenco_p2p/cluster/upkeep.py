@@ -22,7 +22,9 @@ from flamenco_p2p.system.interface_cache import InterfaceCache
 log = logging.getLogger(__name__)
 
 HEALTH_INTERVAL_S = 2.0
-ROUNDS_PER_REFRESH = 5  # Networks, disk and power supply seldom change.
+# Networks, disk and power supply seldom change, so they are read only once for this many reports of
+# the node's health.
+ROUNDS_PER_REFRESH = 5
 FULL_MESH_BELOW_NODES = 32
 LATE_LOOP_S = 0.2
 TEMPORARY_NEIGHBOURS = 8
@@ -46,8 +48,8 @@ class Upkeep:
             while True:
                 with suppress(OSError):  # After an error, the last known values stay.
                     await membership.networks.look()
-                    # Disk and power supply only matter for choosing voters, which needs other
-                    # nodes.
+                    # The machine's disk and power supply only matter for choosing voters. So they
+                    # are read again only while other nodes are connected.
                     if self._transport.connected():
                         machine.forget()
                     membership.cards, self._machine = await machine.get()
@@ -88,14 +90,16 @@ class Upkeep:
         A small farm connects all nodes; in a large one, most members need only voters and leader.
         """
         status, membership = self._replica.status, self._membership
-        # The book also has temporary nodes, if discovery has found them.
+        # The address book may contain temporary nodes that discovery has found. A member does not
+        # count them for the farm's size.
         known = membership.address_book.nodes()
         ignored = 0 if membership.config.temporary else sum(map(membership.is_temporary, known))
         needs_all = status.role in (e.MemberRole.LEADER, e.MemberRole.NON_MEMBER)
         if len(known) - ignored < FULL_MESH_BELOW_NODES or status.leader is None or needs_all:
             wanted = None
         elif membership.config.temporary:
-            # Any member may have to fetch the results of a temporary node.
+            # A temporary node stays connected with all members, as any of them may have to fetch
+            # its results.
             alike = sorted(filter(membership.is_temporary, self._transport.connected()))
             wanted = frozenset((*membership.nodes, status.leader, *alike[:TEMPORARY_NEIGHBOURS]))
         else:

@@ -1,4 +1,4 @@
-"""Reads which add-ons and colours a job has brought along from the artist's Blender."""
+"""Reads the add-ons and colour management that a job has brought from the artist's Blender."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from flamenco_p2p.wire.submissions import DESCRIPTION, FOLDER, BlenderProfile
 
 
 def profile_of_checkout(checkout: str) -> tuple[Sequence[str], Mapping[str, str]]:
-    """Return the arguments and environment that give Blender a job's add-ons and colours.
+    """Return Blender's arguments and environment for a job's add-ons and colour management.
 
     Blocks.
     """

@@ -21,7 +21,7 @@ _POINTERS: Final = {
     b"version https://git-lfs.github.com/spec/": "Git LFS has not fetched it; `git lfs pull` does",
     b"/annex/objects/": "git-annex has not fetched it; `git annex get` does",
 }
-# macOS and Windows mark files whose content is only in the cloud.
+# With these file flags, macOS and Windows mark files whose content is only in the cloud.
 _DATALESS: Final = 0x40000000
 _OFFLINE: Final = 0x1000 | 0x40000 | 0x400000
 _PLACEHOLDERS: Final = (".{}.icloud", "{}.nextcloud", "{}.owncloud", "{}.dvc")

@@ -1,7 +1,8 @@
-"""Names the copies of earlier pictures against which a job in a shared folder checks kept frames.
+"""Names the copies of earlier pictures with which a job in a shared folder compares new renders.
 
-Each job has a hidden folder for them beside its .blend. Machines mount the shared folder at
-different paths, so a copy is named after only the end of the new picture's path.
+The comparison checks that the job may keep frames of its earlier version. Each job has a hidden
+folder for the copies beside its .blend. Machines mount the shared folder at different paths, so a
+copy is named after only the end of the new picture's path.
 """
 
 from __future__ import annotations

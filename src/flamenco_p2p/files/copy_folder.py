@@ -42,8 +42,8 @@ _NOT_OF_PROGRAMS: Final = ("__pycache__", ".git")
 class CopyFolder:
     def __init__(self, data_dir: Path) -> None:
         self._root = data_dir / "programs"
-        # This has the modification time at which each file's digest was last found to be right, by
-        # path.
+        # Maps the path of each file whose digest was found right to its modification time at that
+        # check.
         self._checked: dict[str, int] = {}
 
     def place_of(self, program: PortableProgram) -> LocalProgram:
@@ -143,7 +143,7 @@ class FoundFile(NamedTuple):
 
 class FoundFolder(NamedTuple):
     files: list[FoundFile]
-    links: dict[str, str]  # This has the relative target of each symbolic link, by the link's path.
+    links: dict[str, str]  # Maps the path of each symbolic link to its relative target.
     folders: list[str]  # Only empty folders are listed.
 
 

@@ -40,9 +40,9 @@ def existing_output(
     writes_there: bool,
     by_node: bool = False,
 ) -> ExistingOutput:
-    """Return which of a new job's output files exist already, and which of them are people's.
+    """Return which of a new job's output files exist already, and which the farm has not written.
 
-    If all of them are the farm's, or the person has agreed to replace them, their names are
+    If the farm has written all of them, or the person has agreed to replace them, their names are
     released for the new results.
 
     `writes_there` is true if workers write into the folder themselves. `by_node` is true if a node
@@ -59,7 +59,8 @@ def existing_output(
         writer = Writer.for_shared(folder, drives.progress)
     else:
         writer = Writer(records.contents, drives.progress)
-    # The job's type cannot overwrite, so existing files would stay in place of its frames.
+    # This job skips frames whose files exist. If the person wants them replaced, the files must be
+    # set aside now.
     if skips:
         for name in names if wanted.replace else ():
             writer.set_aside(folder / name)
@@ -80,7 +81,7 @@ def _unrecorded(
     delivered: Mapping[str, frozenset[Blob]],
     records: ContentRecords,
 ) -> dict[str, Blob]:
-    """Return the contents of the named files and links that are not as this node delivered them."""
+    """Return the contents of the named files and links that differ from this node's deliveries."""
     found = {
         name: content_of(folder, name, records)
         for name in drives.each(names)

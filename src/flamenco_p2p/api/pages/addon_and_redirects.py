@@ -57,7 +57,8 @@ async def serve_index(request: web.Request) -> web.Response:
 async def _archive_for(request: web.Request) -> Archive:
     """Return the add-on's archive, configured to find this node from the client's machine."""
     if is_from_this_machine(request):
-        # A local add-on gets the data folder, which has the user's token. The address may change.
+        # An add-on on this machine finds the node through the data folder, because that folder has
+        # the user's token, and the node's address may change.
         return await asyncio.to_thread(addon_archive, str(request.app[FARM].files.root.parent))
     return await asyncio.to_thread(addon_archive, "", str(request.url.origin()))
 

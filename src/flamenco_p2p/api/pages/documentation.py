@@ -117,7 +117,7 @@ def _render_found(one: Found) -> dict[str, Any]:
 
 
 def _mark(parts: Sequence[str]) -> str:
-    """Return the parts of a text as HTML; every second one is marked."""
+    """Join the parts of a text as HTML, with every second part highlighted."""
     return "".join(
         f"<mark>{escape(part)}</mark>" if number % 2 else escape(part)
         for number, part in enumerate(parts)

@@ -115,7 +115,6 @@ def _sections(tokens: list[Token]) -> Iterator[Section]:
 
 
 def _text(token: Token) -> str:
-    """Return the text of a paragraph or heading without its markup."""
     return "".join(
         " " if child.type in ("softbreak", "hardbreak") else child.content
         for child in token.children or ()

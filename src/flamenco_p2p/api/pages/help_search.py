@@ -1,8 +1,10 @@
 """Find the sections of the documents that answer a question in people's own words.
 
-A section scores by its text (BM25), and by how well the question resembles its heading or one of
-the ways in which people ask for it, which are in `docs/index/search.toml`. A word counts by the
-rarity of its meaning, so "PC" says as little as "machine", although the manual hardly uses it.
+A section gets a score for its text (BM25). It gets another for how well the question resembles one
+of its phrases: its heading, or a way to ask for it that `docs/index/search.toml` lists.
+
+Rare words count more, and synonyms share one rarity. So "PC" counts as little as "machine",
+although the manual hardly uses "PC".
 """
 
 from __future__ import annotations
@@ -31,24 +33,38 @@ from flamenco_p2p.api.pages.help_words import (
 )
 
 _MAX_FOUND: Final = 12
-_SNIPPET_LENGTH: Final = 320  # characters
-_NAME: Final = re.compile(r"--[\w-]+|\w+(?:[_.]\w+)+")  # of a flag or a setting
+_SNIPPET_LENGTH: Final = 320  # This length is in characters.
+# This matches flags such as `--no-worker`, and names of settings.
+_NAME: Final = re.compile(r"--[\w-]+|\w+(?:[_.]\w+)+")
 _NAME_WEIGHT: Final = 6.0
-_EXACT_WEIGHT: Final = 0.2  # of the very word, beside its meaning
-_PAIR_WEIGHT: Final = 0.3  # of two neighbours, such as "close" and "laptop"
-_COMMON_WEIGHT: Final = 0.2  # such words only decide between phrases: "where are my frames"
+# A word counts this much more if it matches exactly, and not only as a synonym.
+_EXACT_WEIGHT: Final = 0.2
+# This is the bonus for matching two neighbouring words, such as "close laptop".
+_PAIR_WEIGHT: Final = 0.3
+# Common words, such as "where" and "my", count little. They only decide between similar phrases.
+_COMMON_WEIGHT: Final = 0.2
 _LIKENESS_WEIGHT: Final = 0.5
-_SATURATION: Final = 1.0  # a term that occurs so often has half its worth
-_LONG_SECTION: Final = 400  # words; in such a section, it has to occur twice as often
+# A search term that occurs this often in a short section earns half of its highest possible score.
+_SATURATION: Final = 1.0
+# In a section of this many words, a search term must occur twice as often to earn the same score.
+_LONG_SECTION: Final = 400
 _MIN_TYPO_LIKENESS: Final = 0.85
-_PART_WEIGHTS: Final = {"Guide": 1.0, "Reference": 0.5, "About": 0.3}  # of the text
+# The score for a section's text is multiplied by the weight of its part of the manual.
+_PART_WEIGHTS: Final = {"Guide": 1.0, "Reference": 0.5, "About": 0.3}
 
 Terms = Mapping[str, float]
-"""Meanings, exact words, pairs and names, and how much each counts."""
+"""Maps each search term to its weight.
+
+A term is a word's meaning, its exact stem, a pair of neighbouring words, or the name of a flag or
+setting.
+"""
 
 
 class Found(Struct, frozen=True):
-    """A section that matches a search. `snippet`: parts of its text; every second one matches."""
+    """A section that matches a search.
+
+    `snippet` is an excerpt of its text, split so that every second part is a matching word.
+    """
 
     document: Document
     section: Section
@@ -56,7 +72,11 @@ class Found(Struct, frozen=True):
 
 
 class _Entry(Struct, frozen=True):
-    """`phrases`: the heading, and each way to ask for the section. `length`: its words."""
+    """A section in the search index.
+
+    `phrases` has the terms of its heading, and of each listed way to ask for it. `counts` says how
+    often each term occurs, and `length` is the number of words in the text.
+    """
 
     document: Document
     section: Section
@@ -66,7 +86,7 @@ class _Entry(Struct, frozen=True):
 
 
 class _Index(Struct, frozen=True):
-    """`stems`: all known ones, the most frequent first."""
+    """The search index. `stems` has all known word stems, the most frequent first."""
 
     entries: tuple[_Entry, ...]
     rarity: dict[str, float]
@@ -107,7 +127,7 @@ def _index() -> _Index:
 
 
 def _terms(text: Sequence[Word]) -> Iterator[tuple[str, float]]:
-    """Yield the terms of a text, with their weights."""
+    """Yield the search terms of a text, each with its weight."""
     telling = [word for word in text if not is_common(word)]
     for word in filter(is_common, text):
         yield word.stem, _COMMON_WEIGHT
@@ -119,7 +139,10 @@ def _terms(text: Sequence[Word]) -> Iterator[tuple[str, float]]:
 
 
 def _corrected(word: Word, *, is_last: bool) -> Word:
-    """Return the known word that is meant. The last may be incomplete, as people still type."""
+    """Correct a typing error in a word of the query, by choosing a similar word from the index.
+
+    The query's last word is also completed, because the person may still be typing it.
+    """
     known = [one for one in _index().stems if one[0] == word.stem[0]]
     if word.stem in known or is_common(word) or len(word.stem) < MIN_STEM:
         return word
@@ -141,14 +164,21 @@ def _score(entry: _Entry, terms: Terms) -> float:
 
 
 def _likeness(terms: Terms, phrase: Terms) -> float:
-    """Return the worth of the terms that a phrase shares, times their share of the phrase."""
+    """Return how well a query's terms resemble a heading, or a listed way to ask for a section.
+
+    The score of the shared terms is multiplied by the share of the phrase that they cover.
+    """
     rarity = _index().rarity
     shared = sum(phrase[term] * rarity[term] for term in terms if term in phrase)
     return shared and shared * shared / sum(phrase[term] * rarity[term] for term in phrase)
 
 
 def _snippet(entry: _Entry, marked: set[str]) -> tuple[str, ...]:
-    """Return a part of the text, split at its matches. The guide's sections answer at once."""
+    """Return an excerpt of a section, split before and after each word with a `marked` meaning.
+
+    The excerpt begins shortly before the first match. In the guide it begins at the section's
+    start, because those sections give their answer first.
+    """
     text = entry.section.text
     matches = [one.span() for one in WORD.finditer(text) if word_of(stem(one[0])).meaning in marked]
     start = matches[0][0] if matches and entry.document.part != "Guide" else 0

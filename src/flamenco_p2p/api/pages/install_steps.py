@@ -79,26 +79,27 @@ _POWERSHELL_LINE: Final = (
 class Offer(NamedTuple):
     """What the page `/get` can offer to one visitor."""
 
-    url: str  # This is the address of the node that serves the page.
-    downloads: Mapping[str, str]  # Maps each system to the name of the program's download.
+    url: str  # The address of the node that serves the page.
+    # Maps a system, such as "linux-x86_64", to the file name of this program's download for it.
+    downloads: Mapping[str, str]
     installers: Mapping[str, str]  # Maps each installer's file name to its link.
-    wheel: str | None  # This is the file name of the Python package; None if there is no package.
-    may_fetch: bool  # True if the visitor may let the node download from the Internet.
+    wheel: str | None  # The file name of the Python package, or None if there is no package.
+    # True if the visitor may make the node fetch a missing download from the Internet.
+    may_fetch: bool
     is_locked: bool
     is_closed: bool = False  # True if the farm does not trust the visitor's network.
 
 
 class _System(NamedTuple):
-    """The installation instructions for one operating system."""
-
     title: str
-    last_step: str  # This step follows the steps in Blender.
-    terminal: str  # This is what the system calls the program into which commands are pasted.
-    server_line: str  # This command installs on a server, by the script at `{sh}` or `{ps1}`.
-    python_line: str  # This command installs the Python package `{package}`.
+    last_step: str  # The page shows this step after those that are done in Blender.
+    terminal: str  # The system's name for its command window, such as "PowerShell".
+    # The command that installs on a server. `{sh}` and `{ps1}` stand for the URLs of the scripts.
+    server_line: str
+    python_line: str
     other_machines: str  # These kinds of machines can only use the Python package.
     hint: str  # This advice is shown with `python_line`.
-    first_step: str = ""  # This step precedes the steps in Blender.
+    first_step: str = ""  # The page shows this step before those that are done in Blender.
 
 
 _LINUX: Final = _System(
@@ -193,7 +194,8 @@ def _other_ways(key: str, system: _System, offer: Offer) -> str:
         html += _to_paste(
             system.python_line.format(package=f"flamenco-p2p[embedded] @ {wheel_url}")
         )
-    # The farm's download may be a copy of a new system's Python, which an old Linux cannot run.
+    # The farm's download may contain a Python that was copied from a new Linux, and that an old
+    # Linux cannot run.
     if system is _LINUX and key in offer.downloads:
         html += "<p>If the program does not start on an older Linux, there is one that does.</p>"
         html += _fetch_button(key, offer)

@@ -1,7 +1,7 @@
 """Handlers below `/get`, which give this program to another machine from the farm's own machines.
 
-Each node offers the program as every member has it, both alone and inside the add-on. It also
-offers the installers from which the members were installed, and itself as a Python package.
+Each node offers the copies of the program that any member has, both alone and inside the add-on. It
+also offers the installers from which the members were installed, and itself as a Python package.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ from flamenco_p2p.wire.machines import Machine, Machines
 
 _CHUNK_BYTES: Final = 1 << 20
 _VISITED_HEADER: Final = "X-Flamenco-Visited"
-"""Carries the address of the node that the visitor has asked, when it passes a download on.
+"""When a node fetches a download from a member for a visitor, this has the first node's address.
 
 This is a header and not a query parameter, so that no link can set it.
 """
@@ -76,7 +76,7 @@ async def get_page(request: web.Request, farm: Farm) -> web.Response:
 
 
 async def _neighbours(request: web.Request, farm: Farm) -> list[tuple[NodeView, Machine]]:
-    """Return the other members that answer, sorted so that the newest version comes last."""
+    """Return the other members that answer, sorted by their program version, the newest last."""
     answer = msgspec.json.decode((await fetch_machines(request)).text or "{}", type=Machines)
     machines = {machine.node: machine for machine in answer.machines}
     nodes = sorted(farm.cluster.view().nodes, key=lambda one: version_key(one.version))

@@ -34,10 +34,10 @@ from flamenco_p2p.wire.older_nodes import merges_all_rows
 log = logging.getLogger(__name__)
 
 ASK_EVERY_S: Final = 2.0
-# A node holds a request for ten seconds while its farm has no manager.
+# The asked node delays its answer by up to ten seconds while its farm has no manager.
 ANSWER_TIMEOUT_S: Final = 14.0
 SEARCH_S: Final = 8.0
-# Each wrong try counts against the farm's codes, so only a few nodes are tried.
+# The farm counts each try with a wrong invitation code, so a code is tried at only a few nodes.
 MAX_TRIED: Final = 4
 MAX_ANSWER_BYTES: Final = 1 << 20
 _WITH_CODE: Final = (
@@ -67,7 +67,9 @@ class Applicant:
         self._code_refused_by: set[bytes] = set()
         self._code_refusal = ""
         self._renew_key = renew_key
-        self._locked_nodes: dict[Address, NodeId | None] = {}  # The first address is asked next.
+        # The nodes of locked farms that have refused this node. They are asked in turn, from the
+        # front.
+        self._locked_nodes: dict[Address, NodeId | None] = {}
         self._found = asyncio.Event()
         self.note, self.is_removed = "", False
 
@@ -116,8 +118,9 @@ class Applicant:
                 await asyncio.sleep(ASK_EVERY_S)
 
     def _wants(self, node: NodeId | None, at: Address) -> bool:
-        # A member asks only if no peer is left: it may have been removed. Otherwise the refusing
-        # node probably just lacks the newest admissions.
+        # A member of a locked farm asks to join only if all its connections are gone, as it may
+        # have been removed. Otherwise the refusing node has probably just not heard of its
+        # admission yet.
         if self._lock.connector.locked:
             return not self._is_connected()
         return node is None or self._membership.would_join(node, at.host)
@@ -130,7 +133,8 @@ class Applicant:
         if not self._lock.connector.admits(key):
             self._locked_nodes.pop(at, None)
             return
-        # The farm forgets a temporary node that was away, so that node needs its code again.
+        # The farm forgets a temporary node that was away, so that node needs its invitation code
+        # again.
         may_need_code = not self._lock.connector.locked or self._config.temporary
         if self._config.code and may_need_code:
             await self._use_own_code(at, key)
@@ -162,7 +166,7 @@ class Applicant:
             self._membership.transport.retry_rejected()
 
     async def _use_own_code(self, at: Address, key: bytes) -> None:
-        """Try the code from the settings at one node, unless too many nodes have refused it.
+        """Try the configured invitation code at one node, unless too many nodes have refused it.
 
         A few nodes get a try each, because some of them may belong to another farm.
         """

@@ -44,7 +44,7 @@ class LockState:
         self.connector = lines_of(node)
         self._node, self.own_key = node, self.connector.own.public
         self._removed_by_path = folder / "removed-by"
-        # The members of the farms that have removed this node, as `_member` encodes them.
+        # The members of the farms that have removed this node, each encoded by `_member`.
         self._removed_by = frozenset[bytes]()
         self.access = self.stored = Access()
         self._path = folder / FILE_NAME
@@ -66,7 +66,7 @@ class LockState:
 
     @property
     def joining(self) -> frozenset[FarmId]:
-        """The ids of the farm that has admitted this node; empty once its tables have arrived."""
+        """The ids of the farm that has just admitted this node; empty once its tables are here."""
         if self._known is None or not rules.is_ahead_of(self._known, self.access):
             return frozenset()
         return frozenset(map(FarmId, self._known.farms))
@@ -78,9 +78,10 @@ class LockState:
 
     @property
     def record(self) -> AccessRecord:
-        """This node's admissions and all unlocks in its tables.
+        """This node's admissions to locked farms, and all unlockings, as its own tables have them.
 
-        From this record, other parts of the farm tell whether the node is a newcomer.
+        Other parts of the farm tell from this record whether the node is a newcomer, whose data was
+        written outside the farm.
         """
         return rules.record_of(self.stored, self._node)
 
@@ -97,8 +98,8 @@ class LockState:
     async def record_removal(self, told_by: bytes) -> None:
         """Remember that the farm of the member with the key `told_by` has removed this node.
 
-        The node then keeps away from members that have missed the removal, because they would merge
-        all its rows.
+        The node then keeps away from members that have missed the removal, because they would still
+        merge all of its data into the farm.
         """
         admitted = [one for ones in self.access.admissions.values() for one in ones]
         locks = {one.lock for one in admitted if one.key == told_by}
@@ -108,7 +109,7 @@ class LockState:
             await asyncio.to_thread(write_ids, self._removed_by_path, self._removed_by)
 
     def has_missed_removal(self, key: bytes, locks: Iterable[str]) -> bool:
-        """Return whether the member with `key` belongs to a lock that has removed this node.
+        """Return whether this node was removed from a locked farm of the member with `key`.
 
         If such a member still lets this node in, it has not heard of the removal.
         """
@@ -124,7 +125,10 @@ class LockState:
         self._listeners.append(listener)
 
     def read_file(self, *, has_left: bool) -> None:
-        """Read the lock that the last run has saved; with `has_left`, delete it instead. Blocks."""
+        """Read the lock that was saved before the restart. Blocks.
+
+        With `has_left`, this node has left its farm, and the saved lock is deleted instead.
+        """
         if has_left:
             self._path.unlink(missing_ok=True)
         self._known = read_json(self._path, KnownLock, warns=True) or self._known
@@ -149,7 +153,7 @@ class LockState:
         await self._save()
 
     def set_managers(self, managers: dict[bytes, bytes]) -> None:
-        """Admit the keys of managers that connected members follow, if these keys are new here.
+        """Also admit the managers that connected members name, if this node does not know them yet.
 
         `managers` maps the key of each connected node to the key of its manager.
         """

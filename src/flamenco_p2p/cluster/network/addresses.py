@@ -32,7 +32,8 @@ log = logging.getLogger(__name__)
 MAX_NODES: Final = 1000
 MAX_ADDRESSES: Final = 8
 _WRITE_DELAY_S: Final = 2.0
-_TIME_RESOLUTION_MS: Final = 60_000  # A smaller change of a time does not cause a save.
+# The book is saved again only if an address's time of last contact has advanced by more than this.
+_TIME_RESOLUTION_MS: Final = 60_000
 _STRANGERS_FOR_MS: Final = 30 * 86_400_000
 _MAX_NAME: Final = 100
 

@@ -161,7 +161,7 @@ class PeerAdmission:
 def _for_strangers(greeting: Greeting) -> Greeting:
     """Return a greeting without other nodes, network cards and addresses.
 
-    The names stay, because people need them to accept a farm.
+    The names of the node and its farm stay, because people need them to accept a farm.
     """
     return structs.replace(greeting, gossip=(), cards=(), addresses=())
 

@@ -41,7 +41,7 @@ class CloseReason(NamedTuple):
 
 @dataclass(eq=False)
 class Connection:
-    """A connection after the handshake. Not thread-safe. Times are steady seconds."""
+    """A connection after the handshake. Not thread-safe. Its times are on the steady clock."""
 
     websocket: WebSocket
     peer_greeting: Greeting
@@ -61,7 +61,7 @@ class Connection:
         with suppress(AttributeError, TypeError):  # A socket that is closed already has no address.
             self.own_host = normalize_ip(self.websocket.get_extra_info("sockname")[0]) or ""
         self.since_s = self.heard_s = self.sent_s = self.heartbeat_s = clock.steady_s()
-        self.rtt_s: float | None = None  # The round-trip time is None until it is measured.
+        self.rtt_s: float | None = None
         self.applied = 0  # The last log index that the peer has reported as applied.
         self.disk_full = False
         self.clock_ahead_s: float | None = None  # How far the peer's clock is ahead of ours.
@@ -96,7 +96,7 @@ class Connection:
             if droppable:
                 return
             kept: deque[tuple[bytes, bool]] = deque()
-            # The newest messages are dropped first, because they build on the older ones.
+            # The newest messages are dropped first, as they are useless without the older ones.
             for queued, may_drop in reversed(self._queue):
                 if may_drop and self._queued_bytes + len(frame) > MAX_QUEUED_BYTES:
                     self._queued_bytes -= len(queued)
@@ -255,7 +255,7 @@ class TransportListener(Protocol):
         """An older node has the same id as this node, which therefore needs a new id."""
 
     def on_greeting(self, greeting: Greeting) -> None:
-        """A peer has greeted again, with all details; they may have changed."""
+        """A peer has greeted again, with details that may have changed since the handshake."""
 
     def on_connection_refused(self, node: NodeId) -> None:
         """A node's machine has refused a connection at an address that worked before."""

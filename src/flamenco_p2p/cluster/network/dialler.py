@@ -78,7 +78,8 @@ class Dialler:
         rejected, has_answered, refused_by = False, False, None
         avoided = self._admission.peers.tunnels if nearer else frozenset()
         for address in target.attempts():
-            # Only a rejection at the likeliest address counts: a stranger may have a former one.
+            # Only a rejection at the node's likeliest address counts, as a stranger may have taken
+            # over one of its former addresses.
             is_likeliest = target.likeliest_first()[:1] in ([], [address])
             for at in await self._resolve(target, address, avoided):
                 try:
@@ -200,7 +201,8 @@ class DialTarget(Struct):
     """A node to dial, or with `node` None an address whose node is not known yet."""
 
     node: NodeId | None
-    # The values say when the node was last heard there, on the steady clock; 0 means never.
+    # For each address, this says when the node was last heard there, on the steady clock; 0 means
+    # never.
     addresses: dict[Address, float] = field(default_factory=dict)
     reached: Address | None = None  # The address at which dialling last succeeded.
     host_name: Address | None = None  # Set if a person has given a host name for the node.
@@ -316,7 +318,8 @@ class DialTargets:
         """
         if target.node != node:
             self._drop(target, dialled)
-            # The name server may be out of date, so the name is tried again later.
+            # The host name has led to another node. DNS may be out of date, so the name is tried
+            # again later.
             if dialled == target.host_name:
                 self.on_failed(target, now_s)
         self.add_address(node, at)

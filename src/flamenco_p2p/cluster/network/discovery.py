@@ -42,7 +42,8 @@ MAX_ANSWERED_PER_S: Final = 20
 ECHO_S: Final = 0.5  # A node hears its own broadcast within this time, unless a firewall drops it.
 SWEEP_PREFIX: Final = 24
 SWEEP_STEP_S: Final = 0.002
-# While broadcasts are frequent, only every third round may ask each nearby address.
+# While broadcasts are frequent, only every third one may be followed by a sweep, which asks each
+# nearby IP address directly.
 SWEEP_EVERY_ROUNDS: Final = 3
 
 SERVICE: Final = "_flamenco-p2p._tcp.local."
@@ -130,7 +131,7 @@ class BroadcastDiscovery(_Method):
         super().__init__(on_sighting)
         self._is_alone = is_alone
         self._is_trusted = is_trusted
-        # The local addresses from which this node has heard its own broadcast in this round.
+        # The local addresses from which this node has heard its own latest broadcast.
         self._heard_itself: set[str] = set()
         self._port = port
         self._sent = 0
@@ -215,7 +216,7 @@ class BroadcastDiscovery(_Method):
             self._heard_itself.add(host)
             return
         self._on_sighting(wire.discovered_node(announcement, host, "broadcast"))
-        # A firewall expects the answer from the port that was asked.
+        # The answer is sent from the port that was asked, or the asker's firewall would drop it.
         if asks and self._listener is not None and self._answer_limit.allows():
             self._listener.sendto(wire.to_datagram(own, asks=False), address)
 
@@ -253,7 +254,8 @@ class MdnsDiscovery(_Method):
         for each in interfaces:
             _require_usable(each)
         mdns = AsyncZeroconf(
-            # Never the default interface: a machine without a default route has none.
+            # The interfaces are named, as a machine without a default route has no default
+            # interface.
             interfaces=sorted({each.address for each in interfaces}),
             ip_version=_ip_version(interfaces),
         )
@@ -288,7 +290,8 @@ class MdnsDiscovery(_Method):
         self, zeroconf: Zeroconf, service_type: str, name: str, state_change: ServiceStateChange
     ) -> None:
         if state_change is not ServiceStateChange.Removed:
-            with suppress(asyncio.QueueFull):  # A dropped name will be announced again.
+            # A service name that is dropped here will be announced again.
+            with suppress(asyncio.QueueFull):
                 self._names.put_nowait((zeroconf, name))
 
     async def _resolve_names(self) -> None:
@@ -297,7 +300,8 @@ class MdnsDiscovery(_Method):
             info = AsyncServiceInfo(SERVICE, name)
             try:
                 resolved = await info.async_request(zeroconf, _RESOLVE_MS)
-            except (OSError, Error):  # zeroconf was closed while the name waited.
+            # zeroconf was closed while the service name waited in the queue.
+            except (OSError, Error):
                 continue
             instance, own = name.removesuffix(f".{SERVICE}"), self._announcement
             other = wire.from_txt_record(instance, info.port, info.properties) if resolved else None
@@ -317,7 +321,8 @@ def _require_usable(interface: Interface) -> None:
         with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as probe:
             probe.bind((interface.address, 0, 0, socket.if_nametoindex(interface.name)))
     except OSError as error:
-        # Other errors are ignored, as Windows knows its adapters by other names here.
+        # Other errors are ignored: on Windows, `if_nametoindex` does not know this name of the
+        # adapter.
         if error.errno == errno.EADDRNOTAVAIL:
             raise
 

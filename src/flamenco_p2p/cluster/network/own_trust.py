@@ -23,8 +23,8 @@ FORMER_USE_FILE: Final = "former-networks.json"
 class OwnTrust:
     """The networks that this node trusts without a person's choice, kept in two files.
 
-    `network_ids` has the networks of the node's first start, and those that kept their trust in an
-    update. It is None until they are known; versions up to 0.3.0 stored no networks.
+    `network_ids` has the networks of the node's first start, and those that stayed trusted when the
+    program was updated. It is None until they are known; versions up to 0.3.0 stored no networks.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -35,10 +35,10 @@ class OwnTrust:
         self._saving = asyncio.Lock()
 
     async def load(self, answered_at: Iterable[str]) -> None:
-        """Read both files.
+        """Read the files with `network_ids` and `former_use`.
 
         `answered_at` has the IP addresses at which members have answered so far. At the first start
-        after an update, they become `former_use`.
+        after an update of the program, they become `former_use`.
         """
         path = self._folder / FIRST_NETWORKS_FILE
         self.network_ids = await asyncio.to_thread(read_json, path, frozenset[str], warns=True)
@@ -62,12 +62,13 @@ class OwnTrust:
     async def save(self) -> None:
         """Write the files whose content has changed.
 
-        After a crash between the two writes, the trust from before an update is taken over again.
+        A crash between the two writes does no harm: the networks that were trusted before an update
+        of the program are then taken over once more.
         """
         async with self._saving:
             is_first = self._saved_by_file.get(FORMER_USE_FILE) is None
-            # `load` derives a missing `former_use` from the absence of the other file, so this file
-            # must be written first.
+            # Without a stored `former_use`, `load` derives it from whether the file of network ids
+            # exists. So `former_use` must be stored before that file is created.
             if is_first:
                 await self._write(FORMER_USE_FILE, self.former_use)
             await self._write(FIRST_NETWORKS_FILE, self.network_ids)

@@ -56,8 +56,8 @@ class Reachability:
     async def _can_dial(self, connection: Connection) -> bool:
         began_s = clock.steady_s()
         while not await self._answers(connection):
-            # A failed ping blames the way only if the peer is still heard: otherwise it may be
-            # gone.
+            # A failed ping proves that the peer cannot be dialled only if the peer is still heard.
+            # Otherwise it may just be gone.
             if connection.heard_s > began_s:
                 return False
             await asyncio.sleep(PAUSE_S)

@@ -73,10 +73,10 @@ class Relay:
         self._peers = peers
         self._ports: dict[NodeId, asyncio.Server] = {}
         self._opening = asyncio.Lock()
-        # These connections are accepted, but not yet passed on.
+        # These connections to the loopback ports are accepted, but not yet passed on to their node.
         self._waiting: set[asyncio.StreamWriter] = set()
         self._relay_of: dict[NodeId, NodeId] = {}
-        # The keys are the local addresses from which the connections seem to come.
+        # The relayed connections to this node, by the local address from which each seems to come.
         self._arrivals: dict[Address, _Arrival] = {}
         self._calls: dict[str, asyncio.Future[tuple[_End, asyncio.Event]]] = {}
         self._work: asyncio.Queue[Callable[[], Awaitable[None]]] = asyncio.Queue()
@@ -109,7 +109,7 @@ class Relay:
                 arrival.writer.transport.abort()
 
     def forget(self, node: NodeId) -> None:
-        """Close the port of a node that does not come back."""
+        """Close the loopback port that leads to a node, because that node does not come back."""
         self._relay_of.pop(node, None)
         if (server := self._ports.pop(node, None)) is not None:
             self._connector.relay_ports.discard(_address_of(server))
@@ -211,7 +211,7 @@ class Relay:
             await ended.wait()
 
     def on_call(self, caller: Connection, call: bytes) -> None:
-        """Call a member back, and connect it with this node's own port."""
+        """Open the connection that a member has asked for, and pass it to this node's HTTP port."""
         if caller.address.port and call.isalnum():
             self._work.put_nowait(partial(self._call_back, caller, call.decode()))
 

@@ -254,8 +254,8 @@ class Transport:
         if now_s - connection.heard_s > PEER_TIMEOUT_S:
             self._abandon(connection)
         is_stuck = connection.can_dial is False and connection.peer_can_dial is False
-        # Neither end can dial the other, so this connection only survives from before their
-        # firewalls. A relayed connection must replace it.
+        # Neither end can dial the other, so this connection is older than the firewalls that now
+        # block them. A relayed connection must replace it.
         if is_stuck and not connection.relayed:
             self._abandon(connection)
         quiet_s = now_s - max(connection.sent_s, connection.heartbeat_s)
@@ -265,7 +265,8 @@ class Transport:
     def _check_own_addresses(self) -> None:
         """End connections from an address that this machine has lost; Linux keeps them open."""
         connections, is_lost_now = self.peers.all_connections(), cache(is_lost)
-        # HTTP connections are checked separately, as their peer may have reconnected already.
+        # HTTP connections are checked on their own, as the peer's WebSocket may have moved to a new
+        # address already.
         self._connector.cut_from(is_lost_now)
         for lost in filter(is_lost_now, {connection.own_host for connection in connections}):
             self._targets.on_own_address_lost(Address(lost, self.relay.own_address.port))
@@ -314,7 +315,7 @@ class Transport:
     def _should_dial(self, node: NodeId) -> bool:
         if node in self.relay.outside and not self.relay.is_outside:
             return False  # A node outside the farm's network cannot be dialled; it dials itself.
-        # This node's id at an unknown address may be a node with a copy of its data folder.
+        # This node also dials its own id, to find a node that runs with a copy of its data folder.
         if node == self.node or node not in self.peers:
             return node == self.node or self.is_wanted(node)
         return not any(all(self._rank(one)) for one in self.peers.connections_to(node))
@@ -331,7 +332,8 @@ class Transport:
 
     async def _dial(self, session: aiohttp.ClientSession, target: DialTarget) -> None:
         connected, present = None, self.peers.connections_to(target.node) if target.node else []
-        # The peer may close the new connection at once, so pause even after a success.
+        # This dial only seeks a connection without VPN or relay. The peer may close that at once,
+        # so the next dial is delayed even after a success.
         if nearer := any(map(self._is_safe, present)):
             target.due_s = clock.steady_s() + NORMAL_RETRY_S
         try:

@@ -56,8 +56,8 @@ class TrustedNetworks:
     """Decides which of this machine's networks are trusted, so that an open farm is open there.
 
     A node trusts the networks in its farm's tables, and those of its own first start. People can
-    withdraw the trust in both. The node lists its own addresses that are safe, so an address that
-    it has only just got is foreign.
+    withdraw the trust in both. The node keeps a list of its own addresses on trusted networks, so
+    an address that it has only just got counts as untrusted.
     """
 
     def __init__(
@@ -101,8 +101,8 @@ class TrustedNetworks:
         self._looked_s, self._looked_ms = clock.steady_s(), clock.now_ms()
         nearby = await asyncio.to_thread(networks.find_nearby_networks)
         for link in nearby.links():
-            # Networks of the start need no time to settle, except for a link-local one: at a login,
-            # DHCP may still be under way there.
+            # A network that is present at the node's start counts as long established. A link-local
+            # one does not: at a login, DHCP may still be under way there.
             if not link.interface.is_link_local_ipv6:
                 self._stays[link] = _Stay(-math.inf)
         if self._own.network_ids is None and is_new:
@@ -178,7 +178,7 @@ class TrustedNetworks:
         return self.of_farm.union(self._own.network_ids or ())
 
     def trusted_unasked(self, *, is_unused: bool) -> tuple[NearbyNetwork, ...]:
-        """Return the present networks that this node has trusted by itself, to ask a person.
+        """Return the present networks that this node trusts unasked, for a person to confirm.
 
         A network on which another member answers is left out. Once the farm is in use, only a
         laptop asks, as only it may be in a café.
@@ -279,7 +279,8 @@ class TrustedNetworks:
         stays = self._stays
         self._stays = {link: stays.get(link) or _Stay(self._looked_s) for link in nearby.links()}
         self._is_trusted, answers = {}, self._answers()
-        for link in self._stays:  # Two cards in one network have the same network id.
+        # Two cards in one network share a network id, which is trusted if either card's link is.
+        for link in self._stays:
             is_trusted = self._judge(link, answers) or self._is_trusted.get(link.network_id, False)
             self._is_trusted[link.network_id] = is_trusted
         safe, foreign = set[str](), list[NearbyNetwork]()
@@ -300,14 +301,14 @@ class TrustedNetworks:
         stay, members = self._stays[link], self._members_on(link, answers)
         for host in members:
             self._keep_trust_after_answer(link, host)
-            # From now on the member confirms the network: if it falls silent, this machine may have
-            # left.
+            # From now on the trust depends on this member's answers: if it falls silent, this
+            # machine may have left the network.
             stay.is_vouched_for = False
         is_confirmed = bool(members) or stay.is_vouched_for or not self._hosting.may_travel
         return rules.is_trusted(link, self._chosen(), self._distrusted, is_confirmed=is_confirmed)
 
     def _members_on(self, link: rules.Link, answers: Iterable[Answer]) -> list[str]:
-        """Return the addresses of the members that were heard on a network during this stay.
+        """Return the addresses of the members heard on a network since this machine entered it.
 
         Earlier signs do not count, as connections of the previous network seem alive for a while.
         """

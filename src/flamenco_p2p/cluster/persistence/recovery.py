@@ -102,8 +102,9 @@ def open_databases(folder: Path, member_id: MemberId) -> RecoveredState:
         opened = _open_databases(folder, member_id, distrust_reason)
     except sqlite3.DatabaseError as error:
         damage = database.require_damage(error)
-    if opened is None:  # This runs outside `except`, as the exception keeps the file open.
-        # The damage showed only on use, and the error does not say where it is.
+    # Recovery runs outside the `except` block, as the exception keeps the database file open.
+    if opened is None:
+        # The damage showed only on use, and the error does not say which database has it.
         moved = [_quarantine_if_damaged(folder / name) for name in (RAFT_DB, FARM_DB)]
         opened = _open_databases(folder, member_id, distrust_reason if any(moved) else damage)
     if distrust_reason:
@@ -186,7 +187,9 @@ def _open_databases(
             # sent to the other nodes before they are replaced.
             raft_log.save([Persist(0, HardState(loaded.hard.lineage, member_id, 0), None, ())])
             loaded = raft_log.load(state.applied_index)
-        state.identity()  # Damage in these rows must show now, while it can be repaired.
+        # Reading the farm's ids and members makes damage in them show now, while it can be
+        # repaired.
+        state.identity()
         stack.pop_all()
     return RecoveredState(
         files=(raft_log, state), hard_state=loaded.hard, snapshot=state.base,

@@ -1,7 +1,7 @@
 """The thread that writes this node's databases.
 
-It makes log entries durable (one fsync for all that wait), applies committed entries, installs
-snapshots, and reads rows for other generations.
+It makes log entries durable (one fsync for all that wait), applies committed entries, and installs
+snapshots. When two parts of a split farm merge, it reads the rows to send to the other part.
 
 While the disk is full the thread waits, and proposals fail with a message; nothing is lost or
 skipped. Damaged tables are rebuilt from a snapshot and the log, while proposals wait. Any other
@@ -81,12 +81,14 @@ class DatabaseWriter:
         self._queue = WriterQueue()
         self.put, self.halt = self._queue.put, self._queue.halt
         self._thread = threading.Thread(target=self._run, name="farm-writer")
-        self._new_entries = self._new_bytes = 0  # Both count from the last checkpoint.
+        # These count what was written since the last checkpoint.
+        self._new_entries = self._new_bytes = 0
         self.compaction = LogCompaction()
         self._fsyncs: deque[float] = deque(maxlen=FSYNC_SAMPLES)
         self._spool = RowSpool(self.folder)
-        # This node's admissions and the unlocks in the spooled rows' tables, which are sent with
-        # the rows.
+        # This node's admissions to locked farms, and all unlockings, as of the spooled rows. They
+        # are sent with the rows, so that the receiver can tell whether this node is new to its
+        # locked farm.
         self._record: tuple[str, ...] = ()
         self._state_hasher = StateHasher(
             self.folder / FARM_DB,
@@ -201,7 +203,8 @@ class DatabaseWriter:
 
     def _apply(self, entries: list[Entry]) -> WriteResult:
         result = WriteResult(applied=entries)
-        # `apply` stops where a hash is requested, and skips entries that it has applied.
+        # `apply` stops at an entry that requests a hash of the tables. The next call skips the
+        # entries that are applied already.
         while True:
             outcomes, events = self._retry_while_full(lambda: self._state.apply(entries))
             result.outcomes |= outcomes
@@ -451,14 +454,14 @@ class LogCompaction:
     def _snapshot_index(self, state: FarmState) -> int:
         """Return the index of the newest snapshot, or 0 if it does not fit the present tables.
 
-        A snapshot of another generation may still be reported after the tables were replaced.
+        After the tables were replaced, a snapshot of the former tables may still be reported.
         """
         newest = self.newest_snapshot
         return newest.index if newest and is_in_lineage(newest, state.base.lineage) else 0
 
 
 class RowSpool:
-    """Rows for another generation, in a temporary file while they are sent. All methods block.
+    """Keeps the rows for a merge of two generations in a file while they are sent. Methods block.
 
     The rows are collected in one go, because the transaction that shows uncommitted entries must
     not stay open for as long as the receiver takes.
@@ -502,7 +505,7 @@ class _Cancelled(Exception):
 
 @dataclass(eq=False)
 class StateHasher:
-    """Hashes the tables at one index, in a thread with pauses: a million tasks take seconds."""
+    """Hashes the tables at one log index, in a pausing thread, as a million tasks take seconds."""
 
     farm_db: Path
     reader_lock: ReaderLock
@@ -546,7 +549,8 @@ class StateHasher:
             except sqlite3.Error as error:
                 log.warning("cannot compare the tables with those of other nodes: %s", error)
                 return
-        # A late hash would displace that of the next check, for which the manager then waits.
+        # A cancelled hash must not be reported: it would displace the hash for the next consistency
+        # check, and the manager would wait in vain.
         with self._reporting:
             if not cancelled.is_set():
                 self.report(index, hash_)

@@ -45,7 +45,8 @@ class ConsistencyCheck:
     send: Callable[[NodeId, StateHash], None]
     connected: Callable[[], frozenset[NodeId]]
     hand_over: Callable[[], Awaitable[None]]  # This function lets another node manage the farm.
-    # This function takes the manager's rows; see `SnapshotSchedule.replace_tables`.
+    # This function replaces this node's rows by the manager's; see
+    # `SnapshotSchedule.replace_tables`.
     replace_tables: Callable[[int], Awaitable[None]]
 
     def __post_init__(self) -> None:
@@ -109,7 +110,7 @@ class ConsistencyCheck:
                 due_s, self._checked = float("inf"), frozenset()
                 continue
             members = {node_id_of(member.member_id) for member in self.replica.members()}
-            # A node is connected before it has become a member.
+            # A node is connected before it becomes a member, and needs no check until then.
             present = self.connected() & members
             self._checked &= present  # Members that leave and return are checked again.
             if present - self._checked:
@@ -119,7 +120,8 @@ class ConsistencyCheck:
                 try:
                     await self.check()
                 except FarmError:
-                    self._checked = frozenset()  # This manager or the next one checks again soon.
+                    # With no member marked as checked, the check is repeated soon.
+                    self._checked = frozenset()
 
     async def _replace_wrong_rows(self) -> None:
         index = self._own_hash.index

@@ -38,7 +38,7 @@ SETUP_DECISIONS: Final = (
     d.SetWorkerStatus, d.SignOffWorker, jd.HandBackTasks, d.ForgetRequests, d.CheckConsistency,
     d.RaiseLevel,
 )  # fmt: skip
-"""Decisions that leave a farm unused: it may still join any other farm by itself."""
+"""A farm that has made only these decisions counts as unused, and may join another by itself."""
 
 
 def _leaves_unused(decision: object) -> bool:
@@ -342,7 +342,7 @@ class AppliedTables:
         self._advance_to(snapshot.index)
 
     def _advance_to(self, index: int) -> None:
-        """Set the index; it can also fall when the tables are replaced."""
+        """Set the applied log index, and wake its waiters. Replaced tables may lower the index."""
         self.index = index
         for reached, waited_index in self._waiters.items():
             if waited_index <= index:
@@ -363,7 +363,7 @@ class AppliedTables:
         return self.index < self._log_end
 
     def belong_to(self, generation_id: GenerationId) -> bool:
-        """Return whether the tables belong to a generation; False while they are being replaced."""
+        """Return whether the tables have this generation's data; False while they are replaced."""
         if self._is_reloading:
             return False
         return not generation_id or self._generation_id == generation_id

@@ -74,7 +74,8 @@ class Replica:
         )
         self.compaction = self._writer.compaction
         self._clock = clock.HybridClock()
-        self.stamp = self._clock.stamp  # Its stamps are later than those of all applied changes.
+        # This returns a timestamp that is later than those of all applied changes.
+        self.stamp = self._clock.stamp
         self._rng = random.Random(secrets.randbits(128))  # noqa: S311 -- timeouts, not secrets
         self._proposals = pending.Proposals(self.node, self._clock, self.step, self._can_propose)
         self._fetch_task: asyncio.Task[None] | None = None
@@ -269,8 +270,9 @@ class Replica:
     def receive(self, node: NodeId, data: bytes, *, may_join: bool = True) -> None:
         """Handle a consensus message.
 
-        `may_join` is False if the sender's program is too old for this node's rows. Its beacons are
-        then ignored; otherwise this node would close its own generation and wait for an update.
+        `may_join` is False if the sender's program is too old for this node's data. The beacons by
+        which the sender announces that it leads are then ignored. Otherwise this node would end its
+        own log to join the sender, and be stuck until the sender is updated.
         """
         envelope = m.decode(data)
         if envelope is None or envelope.sender[: len(node)] != node:
@@ -289,7 +291,7 @@ class Replica:
                 self._on_status(observed)
 
     def _tick(self) -> None:
-        """Tell the core the time. On a full disk its time stands still, as if the machine slept."""
+        """Tell the consensus core the time, except on a full disk: the core then sleeps."""
         if not self.disk_full:
             self.step(e.Tick(clock.now_ms()))
 
@@ -346,7 +348,7 @@ class Replica:
             self.step(e.SnapshotFetched(metadata, str(path)))
 
     async def _prepare_rows(self, request: e.PrepareRows) -> None:
-        """Turn rows of another generation into a decision that merges them.
+        """Turn rows that another part of a split farm has sent into a decision that merges them.
 
         If that is not possible now, nothing is answered, and the sender sends the rows again.
         """

@@ -41,12 +41,13 @@ QUALITY = 85
 MAX_WAITING = 3
 MAX_BYTES = 25 * 1024 * 1024
 
-# The picture of a divided image is encoded again with each new part, so it needs a high quality.
+# The preview of an image that is rendered in parts is encoded again with each new part, so it needs
+# a high JPEG quality.
 GROWING_PICTURE_QUALITY: Final = 92
 
 BUDGET_BYTES: Final = 1 << 30
 _TIDY_EVERY_BYTES: Final = BUDGET_BYTES // 64
-_MAX_INDEXES: Final = 64  # The thumbnail indexes of so many jobs stay in memory.
+_MAX_INDEXES: Final = 64  # The thumbnail indexes of this many jobs stay in memory.
 # A stored thumbnail begins with its frame, task number, Unix time in milliseconds and size.
 _THUMBNAIL_HEAD: Final = struct.Struct(">IIQI")
 # A stored thumbnail may end with its worker's id and `_TAIL_MARK`, which older versions ignore.
@@ -54,7 +55,7 @@ _THUMBNAIL_TAIL: Final = struct.Struct(">16s7s")
 _TAIL_MARK: Final = b"worker1"
 
 _RANGE_MARK: Final = b'{"image":'  # The JPEG comment with a `ShownRange` begins like this.
-_RANGE_MARK_WITHIN: Final = 64  # `_RANGE_MARK` is searched in so many bytes at the start of a JPEG.
+_RANGE_MARK_WITHIN: Final = 64  # `_RANGE_MARK` is sought in this many bytes at the start of a JPEG.
 
 # A stored `FrameLook` begins with `_LOOK_MARK`, width, height and the share of invalid pixels.
 _LOOK_HEAD: Final = struct.Struct(">5sIIf")
@@ -62,7 +63,7 @@ _LOOK_MARK: Final = b"look1"
 _LOOK_CELLS: Final = WIDTH * HEIGHT * 3
 _JPEG_COMMENT: Final = 0xFE
 _JPEG_STREAM_BEGINS: Final = 0xDA
-READ_BYTES: Final = 4096  # A thumbnail's JPEG comment lies within so many bytes of its start.
+READ_BYTES: Final = 4096  # A thumbnail's JPEG comment lies within this many bytes of its start.
 
 
 def to_ppm(path: Path) -> bytes:
@@ -185,7 +186,7 @@ class Previews(PartWriter):
         return part
 
     def _drop_older(self, job: JobId) -> dict[str, int]:
-        """Delete all but the newest complete preview of each kind; return their stamps."""
+        """Delete all but the newest complete preview of each size; return the kept ones' times."""
         newest = {name: stamp for name, (stamp, _) in self._files.newest_pictures(job).items()}
         for part, _ in self._files.picture_parts(job):
             picture = artifacts.parse_preview_name(part)
@@ -379,8 +380,8 @@ class Thumbnails(PartWriter):
     ) -> None:  # fmt: skip
         """Store and announce thumbnails, each given as its task, frame number and JPEG.
 
-        `worker` has rendered them. The events name that worker only with `are_new`. Raises
-        `OSError`.
+        `worker` has rendered them. Unless `are_new` is true, they are older thumbnails that are
+        stored again, and their events name no worker. Raises `OSError`.
         """
         tail = b"" if worker is None else _THUMBNAIL_TAIL.pack(worker, _TAIL_MARK)
         named = worker if are_new else None
@@ -442,7 +443,7 @@ class Thumbnails(PartWriter):
         ]
 
     async def restore_hidden(self, job: JobId, renderers: Mapping[int, WorkerId]) -> None:
-        """Store a thumbnail again if its result counts, but that of a discarded result hides it.
+        """Store a valid result's thumbnail again, if the thumbnail of a discarded result hides it.
 
         This happens when both parts of a split farm have rendered the same task. `renderers` has
         the worker whose result counts, by task number. Raises `OSError`.

@@ -77,7 +77,7 @@ class ArtifactFolder:
             yield from self._parts_in(job, each)
 
     def newest_pictures(self, job: JobId) -> dict[str, tuple[int, Path]]:
-        """Return the stamp and path of the newest complete preview of each kind, by its name."""
+        """Return the time and path of the newest complete preview, by the name of its size."""
         newest: dict[str, tuple[int, Path]] = {}
         for part, size in self.picture_parts(job):
             picture = artifacts.parse_preview_name(part)
@@ -157,7 +157,7 @@ class ArtifactStore:
     async def one_page(
         self, find: Callable[[], list[StoredPart]]
     ) -> AsyncIterator[list[StoredPart]]:
-        """Yield the parts that `find`, a method of `files`, lists."""
+        """Yield a single page, with all parts that `find` returns in the store's thread."""
         yield await self._thread.run(find)
 
     async def pages(self, job: JobId) -> AsyncIterator[list[StoredPart]]:

@@ -32,7 +32,7 @@ TAIL_BYTES = 2048
 UTF8_CONTINUED = bytes(range(0x80, 0xC0))  # These bytes never begin a character in UTF-8.
 BUFFER_S = 0.1
 MAX_BUFFERED_TASKS = 20_000  # Lines for further tasks are dropped until the disk catches up.
-# So much of a log's end is searched to find out whether a chunk was sent twice.
+# This much of a log's end is searched to find out whether a chunk was sent twice.
 DUPLICATE_SEARCH_BYTES = 256 * 1024
 
 _MARK: Final = re.compile(
@@ -41,7 +41,8 @@ _MARK: Final = re.compile(
 _MAX_LINE: Final = 64 * 1024
 
 MAX_SEARCHED_BYTES: Final = 256 * 1024 * 1024
-# A search counts each opened file as so many bytes, which could be read in the same time.
+# Opening a file takes as long as reading this many bytes, so it counts as much towards a search's
+# limit.
 FILE_OPEN_COST_BYTES: Final = 16 * 1024
 
 PIECE_BYTES: Final = 1024 * 1024
@@ -54,7 +55,8 @@ class TaskLogs(PartWriter):
         self._buffer: dict[TaskKey, bytearray] = {}
         self._flush_scheduled = False  # This stays True until the flush has ended.
         self._closed = False
-        # This says for each job in which manager's period its log folder was last created.
+        # For each job, this names the period as manager in which this node last created its log
+        # folder.
         self._prepared_folders: dict[JobId, str] = {}
         self._write_failed = False
 
@@ -102,7 +104,7 @@ class TaskLogs(PartWriter):
             asyncio.get_running_loop().call_later(BUFFER_S, flush)
 
     def _flush(self, then: Callable[[], None] = lambda: None) -> None:
-        """Make the thread write all buffered lines before its next action."""
+        """Make the writing thread write all buffered lines before anything that is queued later."""
         buffered, self._buffer = self._buffer, {}
 
         def write() -> None:
@@ -198,7 +200,8 @@ class TaskLogs(PartWriter):
 
 def _delete(folder: Path) -> None:
     try:
-        # The folder needs no mark, because the farm's tables prove that it belongs to a job.
+        # The folder needs no marker file to be deleted, as the farm's tables prove that it is a
+        # job's.
         delete_tree(folder, has_other_record=True)
         folder.parent.rmdir()
     except FileNotFoundError:

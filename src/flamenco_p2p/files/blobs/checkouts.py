@@ -135,7 +135,8 @@ class Checkouts:
         for place in _path_prefixes(parent):
             path = f"{self._folder}/{place}"
             if not os.path.lexists(path):
-                self._delete_record(place)  # Somebody may have deleted a checkout here by hand.
+                # Somebody may have deleted a checkout's folder by hand, and left its record behind.
+                self._delete_record(place)
             elif self.record(place) is not None or os.path.islink(path) or os.path.isfile(path):
                 raise CheckoutConflict(
                     f"“{place}” cannot contain checkouts.", remedy="Choose a new name."
@@ -144,7 +145,8 @@ class Checkouts:
     def _create_links(self, place: str, files: Iterable[tuple[Blob, str]]) -> list[str]:
         """Create all links; return the paths of files that are not symbolic links."""
         root = f"{self._folder}/{place}"
-        # A relative link is resolved from its real folder, so links among the parents are resolved.
+        # The system follows a relative link from the link's real folder, so the path is computed
+        # between real paths.
         stored_folder = ""
         with suppress(ValueError):  # On Windows, no relative path leads to another drive.
             stored_folder = os.path.relpath(real_path(self._blobs.stored_folder), real_path(root))
@@ -177,7 +179,7 @@ class Checkouts:
         return record if record.place == place else None
 
     def checkout_containing(self, path: str) -> str | None:
-        """Return the checkout that contains a file, given by its path below the folder."""
+        """Return the checkout that contains a file. `path` is relative to the checkouts' folder."""
         places = filter(is_safe_checkout_path, _path_prefixes(path))
         return next((place for place in places if self.record(place) is not None), None)
 

@@ -33,12 +33,14 @@ from flamenco_p2p.system.own_files import files_in
 from flamenco_p2p.wire.files.peers import count_parts, part_bytes, part_range
 
 MIN_FREE_BYTES: Final = 512 * 1024 * 1024
-# An unfinished file that is unchanged for this long is abandoned: writers write more often.
+# An unfinished file that is unchanged for this long is abandoned, since a live writer would have
+# written to it.
 LEFTOVER_AGE_S: Final = 3600.0
 
 ProgressCallback = Callable[[int], None]
 
-# This fraction of a second also survives on disks that store only hundredths of seconds.
+# A modification time with this fraction of a second marks a file as intact. The value also survives
+# on disks that store only hundredths of seconds.
 INTEGRITY_MARK_NS: Final = 370_000_000
 _SECOND_NS: Final = 10**9
 _WRITABLE: Final = stat.S_IWUSR | stat.S_IWGRP | stat.S_IWOTH
@@ -85,7 +87,8 @@ class StagingArea:
         self.folder = str(root / "uploading")
         self.lock = Lock()  # This keeps a file from being deleted just as it is taken into use.
         self.holds = Holds()
-        self.reserved_bytes = 0  # Unfinished files have yet to write so many bytes.
+        # This much disk space is reserved for unfinished files, and not yet written.
+        self.reserved_bytes = 0
         self.committed_bytes = 0  # This counts the bytes of new blobs since this program started.
         self._open = 0
 

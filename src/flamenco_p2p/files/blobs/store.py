@@ -47,7 +47,8 @@ log = logging.getLogger(__name__)
 P = ParamSpec("P")
 T = TypeVar("T")
 
-TRIES: Final = 3  # Storing a file is tried so often, because network disks sometimes lose a write.
+# Storing a file is tried this many times, because network disks sometimes lose a write.
+TRIES: Final = 3
 
 
 class ContentMismatch(Refused):
@@ -273,7 +274,7 @@ class BlobStore:
         writing: asyncio.Future[None] | None = None
         async for piece in pieces:
             if writing is not None:
-                # The next piece was received while the previous one was being written.
+                # The previous piece is awaited only now, so that receiving and writing overlap.
                 await writing
             writing = self._in_own_thread(upload.write, piece)
         if writing is not None:

@@ -215,7 +215,7 @@ class Workspaces:
     def move_outputs(self, old: str, new: str) -> None:
         """Rename a folder of results, if there is one and the new name is free."""
         with self._lock, suppress(OSError):
-            # With its old time, the folder would be deleted as a leftover.
+            # With its old modification time, the folder would be deleted as a leftover.
             os.utime(f"{self._outputs}/{old}")
             mark_folder(Path(self._outputs, new), beside=True)
             replace(f"{self._outputs}/{old}", f"{self._outputs}/{new}")
@@ -256,7 +256,7 @@ def _folders_in(root: str) -> list[IdleFolder]:
 def _changed_s(folder: Path) -> float:
     try:
         return folder.stat().st_mtime
-    except FileNotFoundError:  # The folder is gone, and only the mark beside it is left.
+    except FileNotFoundError:  # The folder is gone, and only its marker file beside it is left.
         return 0.0
 
 
@@ -340,7 +340,8 @@ class BlobLinker:
             if not stat.S_ISREG(status.st_mode) or status.st_size != blob.size:
                 return False
             if needs_write_access(path) and not status.st_mode & stat.S_IWUSR:
-                # An older version has made this file read-only, so it must be replaced.
+                # An older version of this program has made the file read-only, so it must be
+                # replaced.
                 return False
             return has_integrity_mark(status) or (
                 not self._keeps_integrity_marks and sha256_of(path) == blob.sha
