@@ -74,7 +74,7 @@ class OwnNode(Struct, frozen=True, kw_only=True):
     is_manager: bool = False
     unreachable_addresses: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()  # The node's warnings about the farm.
-    hanging_drives: tuple[str, ...] = ()  # The notes that are about a drive that hangs.
+    hanging_drives: tuple[str, ...] = ()  # Those of `notes` that are about a drive that hangs.
     connects_to_all: bool = True  # This is false for most nodes of a large farm.
     foreign_nodes: tuple[str, ...] = ()  # The names of nearby nodes of other farms.
     obstacle: NetworkObstacle | None = None
@@ -97,11 +97,12 @@ class OtherNode(Struct, frozen=True, kw_only=True):
     call_back_error: str = ""
     clock_skew_s: float | None = None  # The node's clock minus our clock.
     multicast: bool = False  # True if the node's mDNS answers arrive here.
-    has_moved: bool = False  # True if something else answers at the node's address.
+    has_moved: bool = False  # True if another node or program answers at this node's address.
     refuses: bool = False  # True if the machine answers, but no program listens at the port.
-    relayed: bool = False  # True if our node reaches it by a call back, or through a third machine.
+    # True if our node cannot dial this node, so this node calls back or a third machine relays.
+    relayed: bool = False
     loses_large_packets: bool = False  # True if only short messages get there and back.
-    refusal: str = ""  # The node's message, if it is closed to strangers on this network.
+    refusal: str = ""  # The node's error message, if it refuses strangers on this network.
 
     @property
     def was_seen_recently(self) -> bool:
@@ -140,7 +141,8 @@ class DoctorFacts(Struct, frozen=True, kw_only=True):
     open_vpns: tuple[str, ...] = ()
     closed_vpns: tuple[str, ...] = ()
     own_node: OwnNode | None = None
-    # The message of the node that the doctor has asked, if it is locked or closed.
+    # The error message of the node that the doctor has asked, if that node has refused to answer
+    # because its farm is locked, or closed on this network.
     refusal: str = ""
     other_nodes: tuple[OtherNode, ...] = ()
     other_local_nodes: tuple[str, ...] = ()  # The names of further nodes on this machine.
@@ -369,7 +371,7 @@ def _check_multicast(facts: DoctorFacts) -> Iterator[Finding]:
                 "HOST) work without it.",
             )  # fmt: skip
     if not facts.multicast:
-        return  # Without a multicast test, no node was asked.
+        return  # Without a multicast test, no node was asked by mDNS.
     silent = [one for one in _on_local_network(facts) if one.reached]
     if answering := [one for one in facts.other_nodes if one.multicast]:
         yield Finding("mDNS", "ok", f"Other nodes answer by mDNS: {_list_nodes(answering)}.")
@@ -441,9 +443,9 @@ def _check_firewall(facts: DoctorFacts) -> Iterator[Finding]:
 
 
 def _needs_no_dialling(other: OtherNode, facts: DoctorFacts) -> bool:
-    """Return whether `other` can do without dialling our node, as our node calls it back.
+    """Return whether `other` need not be able to dial our node, as our node dials it on request.
 
-    The versions must be equal, because an older node may not ask for a call back.
+    The versions must be equal, because an older node may not send such a request.
     """
     return other.online and facts.own_node is not None and other.version == facts.own_node.version
 
@@ -612,7 +614,7 @@ def _check_versions(facts: DoctorFacts) -> Iterator[Finding]:
 
 def _on_local_network(facts: DoctorFacts) -> Iterator[OtherNode]:
     for other in facts.other_nodes:
-        with suppress(ValueError):  # A host name is no IP address, and is skipped.
+        with suppress(ValueError):  # Nodes with a host name instead of an IP address are skipped.
             ip = ipaddress.ip_address(other.host)
             if any(ip in each.network for each in facts.farm_interfaces if not each.loopback):
                 yield other

@@ -40,7 +40,7 @@ _MAX_NAMES: Final = 3
 # A program that was killed while it used fewer bytes did not run out of memory. The limit is low,
 # as a container may have far less memory than its machine.
 _LITTLE_MEMORY: Final = 2_000_000_000
-# Fewer bytes than this were measured before the program had really started.
+# A smaller memory use is not reported, as it was measured before the program had really started.
 _WORTH_MENTIONING: Final = 10_000_000
 
 
@@ -93,13 +93,13 @@ _OF_MACHINES: Final = frozenset({errors.OUT_OF_MEMORY, errors.DISK_FULL, errors.
 _OF_PYTHON: Final = frozenset({errors.SCRIPT, errors.SCRIPT_TO_RUN})
 MEMORY_ERRORS: Final = (errors.OUT_OF_MEMORY, errors.KILLED_FOR_MEMORY, errors.ENDS_PROGRAM)
 _OF_WHOLE_SCENES: Final = (errors.NO_CAMERA, errors.NO_SCENE, errors.NO_FORMAT)
-# Errors of downloads and missing modules are left out: a download may succeed later, or on another
-# machine.
+# Trying again cannot help after these errors of a job's add-ons. Errors of downloads and missing
+# modules are left out: a download may succeed later, or on another machine.
 _OF_COPIED_ADDONS: Final = (errors.ADDON_WINDOW, errors.ADDON_OFFLINE, errors.ADDON_FAILS)
 
 
 def join_errors(parts: Sequence[Notice], *known: str) -> Notice:
-    """Combine everything that was noticed about a failure into one error with the best code.
+    """Combine all notices about one failure into one error, with the highest-ranking error code.
 
     `known` has further codes that apply. More are recognised in the values `text` and `why` of the
     parts, which quote other programs.
@@ -131,7 +131,7 @@ def normalize_message(message: str) -> str:
 
 
 def cause_in(error: Notice) -> str:
-    """Return the text by which an error is grouped with equal errors and their consequences."""
+    """Return an error's text without ids, paths and numbers, as the key for grouping errors."""
     return normalize_message(str(error))
 
 
@@ -148,12 +148,13 @@ def group_errors(
 ) -> list[ErrorGroup]:
     """Return groups of equal failures: causes before consequences, the most frequent first."""
     alike: dict[tuple[str, bool], list[Failure]] = {}
-    # For each cause, this has all workers that met it, even if only in an earlier frame.
+    # This maps each cause to the workers that met it, also in a frame before their task's own.
     workers = defaultdict[str, set[WorkerId]](set)
     for failure in failures:
         alike.setdefault(signature(failure.error), []).append(failure)
         workers[cause_in(failure.error)].add(failure.worker)
-    # Systems and devices word the same crash differently.
+    # Systems and devices word the same crash differently, so all crashes of one task share their
+    # list of workers.
     crashes = [one for some in alike.values() for one in some if one.error.concerns(errors.CRASHED)]
     crashed_on = defaultdict[TaskKey, set[WorkerId]](set)
     for one in crashes:

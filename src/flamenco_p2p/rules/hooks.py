@@ -100,15 +100,15 @@ def event_id(event: StoredEvent) -> str:
 
 
 def after_index(index: int) -> Position:
-    """Return the position after all events of a log entry."""
+    """Return the position in a hook's sequence of events that follows the log entry `index`."""
     return Position(index, 2, 0, "")
 
 
 def in_lineage(progress: HookProgress, lineage: Lineage, now_ms: int) -> HookProgress:
-    """Adapt a hook's progress to the log of the farm's present generation, `lineage`.
+    """Adapt a hook's progress to the farm's present log, whose history is `lineage`.
 
-    After a split or a merge, log indexes of another branch mean nothing here. So the progress goes
-    back to where the branches parted.
+    After a farm has split or merged, the log indexes of another part of it mean nothing here. So
+    the progress goes back to the last log entry that both parts share.
     """
     kept = lineage[-_KEPT_GENERATIONS:]
     if progress.lineage == kept:
@@ -118,7 +118,8 @@ def in_lineage(progress: HookProgress, lineage: Lineage, now_ms: int) -> HookPro
     if shared is not None and progress.scanned <= shared:
         return progress
     since_ms = progress.since_ms
-    # Without a common history, two different farms have merged.
+    # If the logs share no entry, two different farms have merged. Events that are older than the
+    # newest one that the hook has seen are then left out, unless it still follows a job.
     if shared is None and not progress.jobs:
         since_ms = max(since_ms, progress.newest_ms)
     limit = after_index(shared or 0)
@@ -133,7 +134,7 @@ def in_lineage(progress: HookProgress, lineage: Lineage, now_ms: int) -> HookPro
 
 
 def _shared_index(one: Lineage, other: Lineage) -> int | None:
-    """Return the last log index that two lineages have in common; None if there is none."""
+    """Return the last log index that two histories of a farm share; None if there is none."""
     places = {generation: at for at, (generation, _) in enumerate(other)}
     for at in reversed(range(len(one))):
         if (place := places.get(one[at][0])) is not None:
@@ -165,9 +166,9 @@ def with_found(
 
 
 def after_merge(progress: HookProgress, index: int, at_ms: int) -> HookProgress:
-    """Return a hook's progress after the log entry `index` has merged another branch.
+    """Return a hook's progress after the log entry `index` has merged two parts of a split farm.
 
-    That branch may have delivered the events up to `at_ms`, so they count as possible repeats.
+    The other part may have delivered the events up to `at_ms`, so they count as possible repeats.
     """
     if index <= progress.scanned:
         return progress
@@ -194,7 +195,7 @@ def with_delivered(progress: HookProgress, event: StoredEvent) -> HookProgress:
 
 
 def with_skipped(progress: HookProgress) -> HookProgress:
-    """Return the progress with all events skipped that were sent but not accepted."""
+    """Return a hook's progress, moved past all events that its receiver has failed to accept."""
     jobs = {job: JobProgress(one.tried or one.delivered) for job, one in progress.jobs.items()}
     return structs.replace(progress, jobs=jobs, trouble="", serial=progress.serial + 1)
 

@@ -93,7 +93,7 @@ _SIMPLE_ACTIONS: Final[Mapping[type, str]] = {
 class JournalAction(NamedTuple):
     """What the journal records about a decision.
 
-    `name` is the name of the subject, and is only set if the farm's tables do not have it.
+    `name` is the name of what the entry is `about`; it is only set if the farm's tables lack it.
     """
 
     deed: str
@@ -109,7 +109,8 @@ def journal_action(decision: d.AnyDecision, level: int, *, by_person: bool) -> J
     texts.
     """
     if isinstance(decision, jd.RequestDeletion):
-        # This is also recorded if the farm does it, some days after a person has deleted the job.
+        # Permanent deletion is recorded even if no person has asked for it: the farm does it by
+        # itself some days after a person has deleted the job.
         return JournalAction("deleted", decision.job)
     if isinstance(decision, jd.SetDesiredState) and decision.cause is Cause.TEST_FRAMES:
         return JournalAction("to-look-at", decision.job)
@@ -209,8 +210,9 @@ def describe_requester(asker: Requester) -> str:
 
 
 def job_end_id(job: bytes, since: int, action: str) -> bytes:
-    """Return the id of the journal entry about a job's end, for the job's present round.
+    """Return the id of the journal entry about a job's end.
 
-    All parts of a split farm get the same id, so a merge leaves one entry.
+    `since` tells when people last asked the job to run, so a requeued job gets another entry. All
+    parts of a split farm compute the same id, so only one entry remains after they have merged.
     """
     return job + since.to_bytes(8, "big") + action.encode()

@@ -48,13 +48,13 @@ class KnownLock(Struct, frozen=True, kw_only=True):
     """What a node must know of its locked farm even while its tables are missing or behind."""
 
     locks: frozenset[str]
-    # Only the keys of permanent machines are kept, as the tables may drop a temporary machine's key
-    # before this node sees it there.
+    # Only the keys of permanent machines are kept. The tables may delete a temporary machine's key
+    # before this node has seen it there, and would then seem to be behind.
     keys: frozenset[bytes]
     farms: frozenset[bytes]
     outside: bool = False  # True if this machine is outside the farm's network.
-    # True if this node has applied to join, so tables without its admission are from another
-    # history.
+    # True if this node has applied to join the farm. Tables that lack its admission are then not
+    # yet those of this farm.
     invited: bool = False
 
 
@@ -121,12 +121,12 @@ def locking(lock: str, machines: Mapping[bytes, AdmittedMachine]) -> Rows:
 
 
 def naming(lock: str, name: str, now_ms: int) -> Rows:
-    """Return the rows that keep the farm's name when an older farm is merged into it."""
+    """Return the rows that keep a locked farm's name when an older farm is merged into it."""
     return _rows([lock], "named", (now_ms, name))
 
 
 def unlocking(locks: Iterable[str], key: bytes) -> Rows:
-    """Return the rows that end these locks, as asked on the machine with this key."""
+    """Return the rows that unlock a farm by ending `locks`, on request of the machine `key`."""
     return _rows(locks, f"unlocked.{key.hex()}", True)
 
 
@@ -188,7 +188,7 @@ def known_lock(access: Access, key: bytes, farms: Iterable[bytes]) -> KnownLock 
 
 
 def valid_access(stored: Access, known: KnownLock | None, key: bytes) -> Access:
-    """Return the lock that counts for a node: normally `stored`, as its tables have it.
+    """Return the access rules that count for a node: normally `stored`, as its tables have them.
 
     After a farm has admitted the node, its old tables count as empty until the farm's tables, with
     that admission, have arrived.
@@ -213,9 +213,9 @@ def admitted_keys(access: Access, known: KnownLock | None) -> frozenset[bytes] |
 
 
 def may_introduce(access: Access, manager: bytes) -> bool:
-    """Return whether this node may tell its peers the key of the manager.
+    """Return whether this node may tell its peers the public key of the manager.
 
-    After an unlock it still does, as some peers may have missed the unlock.
+    It still may after the farm was unlocked, as some peers may not have heard of that.
     """
     return manager in access.machines if access.locks else bool(access.ended)
 
@@ -314,7 +314,7 @@ def _in_groups(data: bytes, length: int) -> str:
 
 
 def record_of(access: Access, node: NodeId) -> tuple[str, ...]:
-    """Return a node's record: its admissions and all unlocks that these tables have."""
+    """Return a node's *record*: each time that it was admitted, and each unlocking of the farm."""
     own = map(_admission, access.admissions.get(node, ()))
     return (*own, *starmap(_unlock, sorted(access.unlocks)))
 
@@ -350,7 +350,7 @@ def is_newcomer(access: Access, node: NodeId, record: Collection[str]) -> bool:
 
 
 def ended_by_others(access: Access, key: bytes) -> frozenset[str]:
-    """Return the ended locks, except those that a removed machine or this key's owner ended."""
+    """Return the ids of the locks that were ended, unless by a removed machine or by `key`."""
     removed = (one for one in chain(*access.admissions.values()) if one.removed or one.key == key)
     return access.ended - {
         one.lock for one in removed if (one.lock, one.key.hex()) in access.unlocks
@@ -365,11 +365,11 @@ def presumed_record(access: Access, node: NodeId, *, is_member: bool) -> tuple[s
 
 
 class NewcomerRows:
-    """Selects the rows that a locked farm takes over from one payload of a newcomer.
+    """Selects the table rows that a locked farm takes over from a machine that has just joined.
 
-    Tables must come in the order of `store/schema`. `exists` tells by table and id whether the farm
-    has a job, a worker or a tag. `arriving` has the jobs that earlier payloads have begun, and that
-    do not exist yet.
+    The rows arrive in several payloads, and an instance handles one of them. Tables must come in
+    the order of `store/schema`. `exists` tells by table and id whether the farm has a job, a worker
+    or a tag. `arriving` has the jobs that earlier payloads have begun, and that do not exist yet.
     """
 
     def __init__(
@@ -397,7 +397,7 @@ class NewcomerRows:
         return [row for row in rows if table != "removed_jobs" and row.get("job_id") in self.jobs]
 
     def _worker(self, worker: Row) -> Row:
-        """Mark the worker of any other machine as deleted, so its password does not let it in."""
+        """Mark a worker as deleted unless it is the newcomer's own, so its password is useless."""
         if worker["node_id"] != self._node and worker["deleted_ms"] is None:
             return worker | {"deleted_ms": worker["updated_ms"]}
         return worker

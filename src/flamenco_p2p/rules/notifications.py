@@ -69,7 +69,7 @@ def is_quiet_time(hours: str, minute: int) -> bool:
 
 class JobNews(Struct, frozen=True, kw_only=True):
     entry: JournalEntry
-    submitter: str = ""  # The name of the person who submitted the job.
+    submitter: str = ""
     took_ms: int = 0  # The time since the job was submitted.
     reason: str = ""  # Why the job has failed.
     picture: bytes = b""  # The job's newest frame, as a JPEG.
@@ -343,7 +343,7 @@ def job_owner_address(job: JobSpec, machines: Collection[str]) -> str:
 
 def mail_subject(entries: Sequence[JournalEntry]) -> str:
     """Return the subject of a mail: one line, whatever a job's name is."""
-    # News about the provider of machines is the most urgent.
+    # An entry about the provider, which starts temporary machines, is the most urgent news.
     entries = [one for one in entries if one.deed == "provider"][-1:] or entries
     if len(entries) != 1:
         failed = sum(entry.deed == "failed" for entry in entries)

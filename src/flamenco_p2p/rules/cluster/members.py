@@ -24,7 +24,7 @@ MIN_FREE_BYTES: Final = 1024**3
 _LAPTOPS: Final = frozenset({8, 9, 10, 14, 30, 31, 32})
 _SERVERS: Final = frozenset({17, 22, 23, 25, 28, 29})
 
-# Clocks may differ by this much; people notice no less in times and schedules.
+# Clocks may differ by this much, as people do not notice smaller errors in times and schedules.
 TOLERANCE_S: Final = 60.0
 
 

@@ -14,7 +14,7 @@ from flamenco_p2p.rules.cluster.media import Medium
 
 ALL_INTERFACES: Final = frozenset({"", "0.0.0.0", "::", "*"})  # noqa: S104 -- only compared
 
-# These names belong to networks between this machine and its containers or virtual machines.
+# This matches the names of interfaces that lead to this machine's containers or virtual machines.
 _VIRTUAL: Final = re.compile(
     r"docker|br-[0-9a-f]{12}$|veth|virbr|vmnet|vboxnet|virtualbox|vmware|lxcbr|lxdbr|lxc|podman|cni"
     r"|flannel|cali|cilium|kube|nerdctl|tap|ifb|dummy|vethernet \((wsl|default)|bridge1\d\d$"
@@ -128,7 +128,8 @@ def node_urls(
 
     `found` has the name and IP address of all interfaces that are up; `interfaces` are those that
     lead to the farm (see `select_interfaces`). `host` is the address that the node listens on; if
-    it is a single address, only that is returned. The default route begins at the address `routed`.
+    it is a single address, only that is returned. `routed` is this machine's address on its default
+    route.
     """
     if host not in ALL_INTERFACES:
         return (_url(host, port),)

@@ -51,16 +51,20 @@ class Link(Struct, frozen=True):
 
     @property
     def settling_s(self) -> float:
-        """For how many seconds the farm stays closed on this network after it has appeared.
+        """For how many seconds after this network has appeared the farm stays closed on it.
 
-        DHCP sets a machine's address before its router, and without that the network looks safe.
+        DHCP sets a machine's address before its router, and a cable without a router would look
+        like a direct link, which is always trusted.
         """
         if self.is_identified or self.interface.is_tunnel:
             return 0.0
         return _WAITING_FOR_DHCP_S if self.interface.is_link_local_ipv6 else _SETTLING_S
 
     def leads_to(self, host: str) -> bool:
-        """Return whether `host`, whose route begins at this interface, is in this very network."""
+        """Return whether `host` is in this network itself, and not behind a router.
+
+        The route to `host` must begin at this interface.
+        """
         # A mesh VPN gives each machine a single address, so a tunnel's prefix says nothing.
         return self.interface.is_tunnel or parse_ip(host) in self.interface.network
 
@@ -108,13 +112,13 @@ def _most_telling(links: Sequence[Link]) -> tuple[Link, ...]:
 
 def _link_of(interface: Interface, routers: HardwareAddresses | None) -> Link:
     network, ip = interface.network, parse_ip(interface.address)
-    # The number in a tunnel's name is dropped, as it depends on the order of dialling.
+    # The number in a tunnel's name is dropped, as it depends on the order in which VPNs connect.
     if interface.is_tunnel:
         kind = interface.adapter.rstrip(digits)
         return Link(interface, f"vpn {kind} {ip}/{interface.prefix}")
     known = [one for one in routers or () if (":" in one.address) == interface.is_ipv6]
     found = [one for one in known if one.interface in (interface.name, interface.adapter)]
-    # The router may be listed under another card that is in the same network.
+    # The routing table may list the router under another network card in the same network.
     if not (found or interface.is_link_local_ipv6):
         found = [one for one in known if parse_ip(one.address) in network]
     if routers and found:
@@ -132,7 +136,7 @@ def is_trusted(link: Link, chosen: Set[str], withdrawn: Set[str], *, is_confirme
 
     `chosen` has the ids of the networks that have got trust, and `withdrawn` of those that have
     lost it. `is_confirmed` says that a member answers on the network, or that a person has trusted
-    it during this stay.
+    it since this machine has connected to it.
     """
     trusted = frozenset(chosen - withdrawn)
     if not link.is_ambiguous:
@@ -154,9 +158,10 @@ class FormerUse(Struct, frozen=True):
     trusted_all: bool = False
 
     def after_answer(self, link: Link, host: str) -> FormerUse:
-        """Return this record without the addresses that an answer from `host` has confirmed.
+        """Return this record without the addresses whose network a member's answer has confirmed.
 
-        So the result differs from `self` if the farm had used this network before the update.
+        The member has answered from the address `host`, on the network `link`. The result differs
+        from `self` if the farm had used this network before the update.
         """
         if link.interface.is_tunnel:
             return structs.replace(self, addresses=self.addresses - {host})

@@ -34,7 +34,7 @@ _MACOS_NEIGHBOUR: Final = re.compile(
 
 
 class Router(NamedTuple):
-    """A machine at the IP address `address`, which is reached through `interface`."""
+    """A router or another machine, by its IP address and the interface that leads to it."""
 
     interface: str
     address: str
@@ -91,7 +91,7 @@ def windows_routers(table: bytes, interfaces: dict[int, str]) -> list[Router]:
         for wanted in _MASKS
         for mask, gateway, index, kind in windows_rows(table, _WINDOWS_ROUTE)
         if mask == wanted and any(gateway)
-        # A direct route to a host has this machine's own address as its gateway.
+        # Routes to a host without a router are skipped: their gateway is this machine's address.
         if not mask or kind == _WINDOWS_ROUTE_VIA_ROUTER
     ]
 

@@ -1,4 +1,6 @@
-"""The rules by which rows of two branches of history are merged; `store/schema` assigns them.
+"""The rules by which table rows are merged when the parts of a split farm reunite.
+
+`store/schema` assigns the rules to columns. A *branch* is the history of one part.
 
 A rule gets a group of columns from both rows, and keeps the greater group in a total order. So
 merging is commutative, associative and idempotent, and branches may be merged in any order, in
@@ -20,7 +22,7 @@ _REPORTED = {AttemptOutcome.COMPLETED: 0, AttemptOutcome.FAILED: 1, AttemptOutco
 
 
 def greatest(a: Row, b: Row) -> Row:
-    """Keep the greater of two rows; for values where the latest change or round wins.
+    """Keep the greater of two rows; for values where the latest change or highest counter wins.
 
     The first column decides, so it must be the time stamp if there is one.
     """
@@ -73,12 +75,15 @@ def merge_attempt_end(a: Row, b: Row) -> Row:
 
 
 def merge_attempt_end_by_time(a: Row, b: Row) -> Row:
-    """Like `merge_attempt_end`, but a failure has no precedence; for levels below `EARLIER_END`."""
+    """Merge how an attempt has ended: a completion wins, and otherwise the first end.
+
+    This replaces `merge_attempt_end` on farms whose tables are older than the level `EARLIER_END`.
+    """
     return min(a, b, key=lambda row: (row["outcome"] != AttemptOutcome.COMPLETED, _nulls_last(row)))
 
 
 def merge_output(a: Row, b: Row) -> Row:
-    """Merge a task's result: keep the first attempt of the task's latest round (epoch)."""
+    """Merge a task's result: keep the first attempt since the task was last requeued."""
     return greatest(a, b) if a["epoch"] != b["epoch"] else smallest(a, b)
 
 

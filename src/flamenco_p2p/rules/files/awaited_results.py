@@ -36,7 +36,7 @@ class AwaitedJob(Struct, frozen=True, kw_only=True):
     name: str
     root: bytes  # This is the job's output folder, written with forward slashes.
     # The job saves into these folders below `root`; the tuple is empty if they are unknown. Each
-    # folder includes its subfolders. Only "" does not, as `root` itself may be a whole project.
+    # folder includes its subfolders, except "" for `root` itself, which may hold a whole project.
     folders: tuple[str, ...]
     is_delivered: bool = False  # All results have arrived, though people may have moved them since.
 
@@ -48,7 +48,7 @@ class AwaitedJob(Struct, frozen=True, kw_only=True):
         return self.among_results(folder) is not None
 
     def among_results(self, folder: str) -> str | None:
-        """Return a local folder's path below the job's output folder; None if it is not used."""
+        """Return a folder's path below the job's output folder; None if no results go there."""
         for one in self.folders or ("",):
             start = f"{self.path}/{one}".rstrip("/")
             below = folder[len(start) :]
@@ -65,7 +65,7 @@ class AwaitedFiles(Struct, frozen=True, kw_only=True):
     folder: str  # This path is relative to the other job's output folder.
     place: str  # The files go into this folder of the checkout.
     names: str  # This regular expression matches the files' paths below `folder`.
-    # Messages call the files by this text. It is empty if no frame has to wait for them.
+    # This is the name of the files in error messages. It is empty if frames can do without them.
     needed: str = ""
     # If this is true, the checkout has the files already. Only re-rendered frames replace them.
     only_newer: bool = False

@@ -107,7 +107,10 @@ class CheckoutLayout:
         return folder in self._fixed or folder[-1].startswith(CACHES)
 
     def _length_below(self, folder: Parts) -> int:
-        """Return the length of the longest path below a folder that cannot move to `_deep`."""
+        """Return the length of the longest path below a folder that must stay in that folder.
+
+        The contents of other subfolders do not count, as these can move to `DEEP_FOLDER`.
+        """
         longest = 0
         for name in self._names.get(folder, ()):
             below, length = (*folder, name), len(_portable_name(name))
@@ -201,7 +204,7 @@ def _split_name(name: str) -> _Name:
 
 
 def _whole(name: str) -> str:
-    """Return a key for a name with its extension. The slash keeps it apart from every stem."""
+    """Return a key for a name with its extension. The slash makes it differ from any bare stem."""
     parts = _split_name(name)
     return f"{parts.stem}/{parts.ending}"
 

@@ -52,7 +52,7 @@ class PlatformFileNames:
     """
 
     def __init__(self, platform: str, *, for_results: bool = False) -> None:
-        """With `for_results`, the names are those under which a task's commands save results."""
+        """With `for_results`, the paths are those of a task's results, not of its input files."""
         self._for_results = for_results
         self._keeps_names = platform == "linux"
         self._is_windows = platform == "windows"

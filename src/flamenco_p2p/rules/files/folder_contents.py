@@ -31,8 +31,9 @@ class FileState(Enum):
 class SeenFile(NamedTuple):
     """What was found at the path where a result belongs.
 
-    `holders` are the jobs whose picture is there, or whose picture the retouch there was made
-    from. `set_aside` is the new name of a retouch that was renamed to make room for the result.
+    A *retouch* is a picture that a person has edited. `holders` are the jobs whose picture is at
+    the path, unchanged or retouched. `set_aside` is the new name of a retouch that was renamed to
+    make room for the result.
     """
 
     frame: int | None
@@ -189,7 +190,8 @@ def _missing_notices(
     if not frames:
         what = join_names(sorted(one.rpartition("/")[2] for one in missing), _MOST_NAMED)
         count = count_noun(len(missing), "file")
-    # A job in a shared folder is not offered a re-render, as its scene may have changed since.
+    # Missing frames in a shared folder cannot be fetched. No re-render is offered instead, as the
+    # scene may have changed since.
     can_fetch = main.is_completed and not is_shared and not main.paths.isdisjoint(missing)
     actions = [_for(main, ActionKind.FETCH_MISSING, "Fetch missing results")] if can_fetch else []
     code = codes.MISSING_FOR_GOOD if is_shared else codes.MISSING

@@ -109,8 +109,8 @@ _FORMER_TREES: Final = (
 
 
 def is_former_tree(path: str) -> bool:
-    """Return whether a path in the data folder is named like a tree of an earlier release.
+    """Return whether a path in the data folder is named like a folder that an earlier release made.
 
-    Those releases did not mark the folders that they made, so only the name can tell.
+    Those releases put no marker file into their folders, so only the name can tell.
     """
     return re.fullmatch(_FORMER_TREES, path) is not None

@@ -26,15 +26,16 @@ from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 REPLICAS: Final = 2
 
 OUTSIDE_TURNS: Final = 45
-"""Each rank waits this many turns if the only sources are outside the local network. Such a copy
-takes longer, and each node that starts the same download slows it down further."""
+"""If the only sources are outside the local network, a node waits this many times as long for the
+nodes before it to store a replica. Such a copy takes longer, and each node that starts the same
+download slows it down further."""
 
 RESERVED_FREE_BYTES: Final = 2 * 1024**3
 DISK_FULL_BYTES: Final = 1024**3
 
-# Smaller projects get no early download, because they are stored before a download could begin.
+# Workers do not download smaller projects during the submission, as that ends too soon.
 MIN_BYTES: Final = 16 * 1024 * 1024
-# At most this many Blenders start before a job exists, as the job may have only one frame.
+# At most this many Blenders start while a job is being submitted, as it may have only one frame.
 MOST_EARLY_BLENDERS: Final = 16
 
 
@@ -48,6 +49,8 @@ def replica_rank(
     outside: Collection[NodeId] = (),
 ) -> int | None:
     """Return how many turns this node waits before it stores a replica; None if it need not.
+
+    A turn is the time that one node gets to store the replica before the next node tries.
 
     `online_nodes` can be reached, and include this node. `replica_nodes` have the content already.
     `output_node` has the job's output folder, and comes first if it is online. `temporary` nodes

@@ -38,7 +38,10 @@ def standing(result: Blob, place: Place, own_results: Set[Blob]) -> Standing:
 
     `own_results` has everything that the job has made for this path, as several tasks may save it.
     """
-    if place.is_beside:  # A result beside the artist's own file is where it should be.
+    # A result that was saved under another name, beside the artist's own file, counts as present.
+    # But if this node has also delivered something to the path itself, the records do not tell
+    # whose file is there now, so the standing is unsettled.
+    if place.is_beside:
         return Standing.UNSETTLED if place.recorded else Standing.PRESENT
     if place.recorded and place.recorded.isdisjoint(own_results):
         return Standing.REPLACED

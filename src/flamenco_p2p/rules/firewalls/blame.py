@@ -20,11 +20,11 @@ def farm_adapters(
     hosts: Collection[str],
     foreign: Collection[str] = (),
 ) -> tuple[str, ...]:
-    """Return the names of the adapters at which the farm's other machines would arrive.
+    """Return the names of the network adapters through which the farm's other machines connect.
 
     `seen` has the node's interfaces with their network ids, and `hosts` the known addresses of the
     other machines. `foreign` names the adapters on untrusted networks: a machine that has only
-    these is away, and expects no calls.
+    these is away from the farm, and expects no connections.
     """
     outside = [one for one, _ in seen if not one.loopback]
     cards = [one for one in outside if one not in tunnels] or outside
@@ -53,7 +53,7 @@ class Evidence(Struct, frozen=True):
     """What connections have shown since the networks or the firewall last changed."""
 
     is_open: bool = False  # True if another machine has dialled this machine.
-    # The nodes that this machine reaches without a call back.
+    # The nodes that this machine has reached directly, without asking them to call back.
     dialled: frozenset[NodeId] = frozenset()
 
     def updated(self, others: Iterable[NodeView], *, is_reachable: bool | None) -> Evidence:
@@ -70,7 +70,7 @@ class Evidence(Struct, frozen=True):
 def is_to_blame(
     firewall: Firewall, others: Sequence[NodeView], evidence: Evidence, *, joins: bool
 ) -> bool:
-    """Return whether a firewall probably keeps this machine alone, so that people are told.
+    """Return whether to tell people that a firewall probably cuts this machine off from the farm.
 
     One connection is enough for the farm to work. A member that this machine could dial is missing
     for another reason. A firewall with unknown rules is only named if another machine is expected:

@@ -45,7 +45,7 @@ def granted_size(wanted: int, *, waiting: int, others: int) -> int:
 
 
 def following_frames(first: bytes, others: Iterable[bytes]) -> list[int]:
-    """Return the frames of the leading tasks in `others` that can form a batch with `first`.
+    """Return the frames of the tasks at the start of `others` that can form a batch with `first`.
 
     Each task is given by its commands. These must differ only in their one frame, which increases.
     """

@@ -40,7 +40,8 @@ VIDEO_FRAMES: Final = " (farm frames)"
 """The suffix of the folder that holds a video's frames until the video has been made."""
 _DIGITS: Final = re.compile("[0-9]{1,18}")
 _EXTENSION: Final = re.compile(r"\.[A-Za-z]\w{0,3}$")
-# After a frame's name, further digits or a long number mean a pass, not a stereo view.
+# This matches what a stereo view appends to a frame's file name. A suffix that begins with a digit
+# or has a long number belongs to a render pass instead.
 _VIEW_SUFFIX: Final = re.compile("(?![0-9]|.*[0-9]{4}).*")
 
 
@@ -72,7 +73,7 @@ def split_at_script_arguments(args: Sequence[str]) -> tuple[Sequence[str], Seque
 def _listed_frames(text: str) -> Sequence[int]:
     """Return the frames that follow `-f`; () if they are invalid or relative to the scene."""
     if text.isdecimal() and text.isascii() and len(text) < _MAX_PLAIN_DIGITS:
-        return (int(text),)  # This fast path matters, as a page may request 100,000 tasks at once.
+        return (int(text),)  # This is a fast path, as the web page may request 100,000 tasks.
     if "+" in text:
         return ()
     try:
@@ -162,7 +163,8 @@ class FrameNames(NamedTuple):
             for own in (frame_path(pattern, frame) for pattern in self.patterns):
                 if stem.startswith(own) and _VIEW_SUFFIX.fullmatch(stem, len(own)):
                     return frame
-        # The file is a pass, or a script has named it. Prefer its last padded number.
+        # The file is a render pass, or a script has named it. Prefer the last number in its name
+        # that has at least four digits.
         numbers = _DIGITS.findall(_EXTENSION.sub("", stem))[::-1]
         likely = sorted(numbers, key=lambda digits: len(digits) < DEFAULT_FRAME_DIGITS)
         found = (frame_in_name(digits, self.frames) for digits in likely)

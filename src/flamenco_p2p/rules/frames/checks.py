@@ -22,19 +22,21 @@ from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.in_blender.check import budget
 from flamenco_p2p.rules.frames.keys import spread_order
 
-# The job waits for its miniatures, so their time is capped. The remaining budget buys full frames.
+# Miniatures are small, quick renders that check reused frames. The job waits for them, so their
+# time is capped; the rest of the time for checks goes to frames in full size.
 LONGEST_MINIATURES_S: Final = 180.0
 
-_FIRST_SWEEP: Final = 4  # The first sweep through a shot has this many frames.
+# Miniatures are rendered in sweeps from a shot's start to its end. The first has this many frames.
+_FIRST_SWEEP: Final = 4
 _SWEEP_GROWTH: Final = 4
 
 
 class Doubts(NamedTuple):
     """The reasons to doubt the frames that a new version could reuse.
 
-    For `frames`, only their keys say that they are unchanged; neither files nor miniatures confirm
-    it. `spent_share` is the share of the saved render time that miniatures have used up. `edits`
-    describes what has changed in the files.
+    For `frames`, only their keys (digests of the scene) say that they are unchanged; neither files
+    nor miniatures (small test renders) confirm it. `spent_share` is the share of the saved render
+    time that miniatures have used up. `edits` describes what has changed in the files.
     """
 
     frames: Set[int] = frozenset()
@@ -69,11 +71,15 @@ def checked_frames(
 def check_plan(
     frames: Sequence[int], kept: Sequence[CheckedFrame], finished_again: Set[int], doubts: Doubts
 ) -> CheckPlan:
-    """Return a job's plan of checks. The `kept` frames to check have been chosen already."""
+    """Return which reused frames a job renders anyway, to check that reusing them is right.
+
+    `kept` are the checks of frames from an earlier version, which have been chosen already.
+    `finished_again` are the frames that are made from raw passes, some of which are chosen here.
+    """
     chosen = checked_frames(frames, finished_again, finished_again, doubts)
     return CheckPlan(
         kept=tuple(kept),
-        # The manager adds one: the first frame that gets passes.
+        # One frame is left out, as the manager also checks the first frame made from raw passes.
         finished_again=tuple(chosen[:-1]),
         edits=tuple(one[:LONGEST_EDIT] for one in doubts.edits[:MOST_EDITS]),
     )
@@ -86,7 +92,10 @@ def _spread(frames: Collection[int], count: int) -> list[int]:
 
 
 def miniature_order(frames: Collection[int]) -> list[int]:
-    """Sort frames into ever finer sweeps through the shot, as Blender only goes forward quickly."""
+    """Return the order in which to render small test pictures: in ever finer sweeps of the shot.
+
+    Each sweep ascends, as Blender is only quick at going forward in time.
+    """
     left, size, ordered = spread_order(frames), _FIRST_SWEEP, []
     while left:
         ordered += sorted(left[:size])
@@ -95,12 +104,15 @@ def miniature_order(frames: Collection[int]) -> list[int]:
 
 
 def failure_notice(changes: Sequence[str]) -> Notice:
-    """Return the remark for a failed check. `changes` are edits that the keys may have missed."""
+    """Return the remark that a reused frame differs from a fresh render of it.
+
+    `changes` are the edits of the scene whose effect the farm may have missed.
+    """
     return Notice(KEPT_DIFFERS, {"overlooked": overlooked(changes)} if changes else {})
 
 
 def with_edits(remark: Notice, plan: CheckPlan | None) -> Notice:
-    """Add the plan's edits to a remark about a failed check, unless the remark names a change."""
+    """Add the scene's edits from `plan` to a remark that a reused frame differs, if it has none."""
     if remark.code != KEPT_DIFFERS or "overlooked" in remark.values or plan is None:
         return remark
     return failure_notice(plan.edits)

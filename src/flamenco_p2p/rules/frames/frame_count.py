@@ -33,8 +33,8 @@ def frame_shares(tasks: Iterable[tuple[int, str, str, str]]) -> FrameShares:
 
     `tasks` gives each task's number, role, frames and name, with the greatest number first.
 
-    A frame of a chunk that is rendered again gets a task of its own, and counts for that task. A
-    job that does several things with each frame has no total, as it would seem done too early.
+    If one frame of a chunk is rendered again, it gets a task of its own, and counts for that task.
+    A job that does several things with each frame has no total, as it would seem done too early.
     """
     seen: set[Hashable] = set()
     counted: dict[int, int] = {}

@@ -23,7 +23,8 @@ HEIGHT: Final = 9
 # Horizontal bands are compared separately, as only a part of a picture may be bad.
 _BANDS: Final = 3
 _MIN_DIFFERENCE: Final = 1.5  # Smaller mean differences, on a scale to 255, are never suspicious.
-_STILLNESS: Final = 0.5  # This is added to the motion, so that grain in a still scene is no fault.
+# This is added to the measured motion between frames, so that grain in a still scene is no fault.
+_STILLNESS: Final = 0.5
 _TIMES_THE_MOTION: Final = 2.0
 _TIMES_THE_MOTION_IN_A_BAND: Final = 2.5
 _TIMES_A_FADE: Final = 4.0
@@ -39,7 +40,7 @@ _HARMLESS_NAN_SHARE: Final = 0.0001  # A sound scene may itself have up to this 
 BAD_FRAMES: Final = 2
 """A worker that has made this many bad frames of a job gets no more of its tasks."""
 FALSE_ALARMS: Final = 4
-"""After this many false alarms, a job's doubtful frames wait until a worker is idle."""
+"""After this many false alarms, only idle workers render a job's doubtful frames again."""
 FALSE_ALARMS_WHILE_IDLE: Final = 20
 """After this many false alarms, no frame is rendered again: the film is meant to look that way."""
 

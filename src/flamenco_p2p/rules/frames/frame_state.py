@@ -27,7 +27,7 @@ _MAX_RANGES: Final = 8
 
 
 class FrameState(Struct, frozen=True, gc=False):
-    """The state that all frames of one task share, read from the task and its counted attempt."""
+    """The state that all frames of one task share, from the task and the attempt that made them."""
 
     task: int
     role: TaskRole
@@ -36,7 +36,8 @@ class FrameState(Struct, frozen=True, gc=False):
     state: TaskState
     completion: Completion
     epoch: int
-    attempt: AttemptId | None  # None until a worker has completed the task or its frame is kept.
+    # None until a worker has completed the task, or its frame is kept from an earlier version.
+    attempt: AttemptId | None
     # This is the attempt's worker, and empty for a frame kept from an earlier version. Without an
     # attempt, it is the worker that has or had the task.
     worker: WorkerId | None
@@ -56,8 +57,8 @@ class FrameState(Struct, frozen=True, gc=False):
         took_s, facts = self.took_ms / 1000, self.completion
         if (times := facts.times) is not None:
             took_s -= times.starting + times.reopening + times.copying
-            # In farms below level 14, the tasks of a batch got equal shares of its time, so
-            # Blender's own figure may be greater.
+            # On farms whose tables are older than level 14, the tasks of a batch got equal shares
+            # of the batch's time, so the render time that Blender has reported may be greater.
             if self.role is not TaskRole.SLICE:
                 took_s = max(took_s, times.rendering)
         if facts.reused >= self.steps > 0:
@@ -92,10 +93,10 @@ def shared_frames(tasks: Iterable[tuple[int, str]]) -> dict[int, list[int]]:
 
 
 def shown_task(states: Sequence[FrameState]) -> int:
-    """Return which of the tasks of one frame stands for that frame on the page.
+    """Return the number of the task that the web page shows for a frame that several tasks render.
 
     A job's progress counts the frame for the last task, so that task is shown until it has a
-    picture. From then on the picture that counts is shown.
+    picture. From then on the task with the newest picture is shown.
     """
     last = max(states, key=attrgetter("task"))
     return (oldest_first(states)[-1] if last.attempt else last).task

@@ -20,7 +20,7 @@ from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.rules.frames.frame_grammar import read_ranges
 from flamenco_p2p.rules.plan.runs import Position
 
-# Only these render a scene's frames.
+# Only these job types render the frames of a scene.
 JOB_TYPES: Final = ("simple-blender-render", "bake-then-render")
 _MOST_MISSES: Final = 3
 
@@ -29,14 +29,18 @@ _Hold = frozenset[int]
 
 
 def first_epoch(requeued: int, restarted: int) -> int:
-    """Return the epoch (the round) that a job's frames have unless they were re-rendered singly."""
+    """Return the epoch of a job's tasks, unless their frames were re-rendered one by one.
+
+    A task's epoch is a counter that grows each time the task is requeued.
+    """
     return max(1, requeued, restarted)
 
 
 def hold_order(job: Job, epochs: Iterable[int], known: int) -> HoldOrder | None:
-    """Return the permission to copy held frames for tasks of these epochs; None forbids copies.
+    """Return a worker's permission to copy frames that show the same picture, or None.
 
-    `known` is the number of held frames that the manager knows of.
+    `epochs` are those of the worker's tasks: a frame that was requeued by itself is never copied.
+    `known` is the number of held frames (those that can be copied) that the manager knows of.
     """
     if not job.spec.holds or job.hold_finding is HoldFinding.DIFFERS:
         return None
@@ -71,7 +75,10 @@ class _Pictures:
         self._firsts |= {first: first for _, first in report.repeats} | dict(report.repeats)
 
     def of(self, frames: Iterable[int]) -> _Hold:
-        """Return the pictures that frames show; the empty set if any frame has a unique picture."""
+        """Return the repeated pictures that these frames show, each named by its first frame.
+
+        The result is empty if any of the frames has a picture that no other frame shows.
+        """
         starts = {*map(self._start_of_span, frames)}
         if not starts <= self._firsts.keys():
             return frozenset()
@@ -90,12 +97,14 @@ class Holds:
 
     def __init__(self) -> None:
         self.known = 0
-        self._knows_all_held = False  # True if every held frame is known and has a task of its own.
+        # True if the report lists all frames that can be copied, and each task has only one frame.
+        self._knows_all_held = False
         self._hold_of: dict[int, _Hold] = {}  # The keys are task numbers.
-        # The tasks of a hold are in frame order.
+        # This maps each hold to its tasks by number, in the order of their frames.
         self._tasks: dict[_Hold, dict[int, Position]] = {}
         self._rendered: set[tuple[WorkerId, _Hold]] = set()
-        self._misses = Counter[WorkerId]()  # This counts each worker's needless renders in a row.
+        # This counts how often in a row each worker has rendered a frame that it could have copied.
+        self._misses = Counter[WorkerId]()
 
     def learn(self, report: HoldReport, tasks: Iterable[tuple[Sequence[int], Position]]) -> None:
         """Sort tasks into the reported holds. `tasks` gives each task's frames and position."""
@@ -122,7 +131,7 @@ class Holds:
         return self.known - left if self._knows_all_held else 0
 
     def copies_for(self, worker: WorkerId, task: int) -> list[Position]:
-        """Return all tasks in the hold of `task`; [] if the worker keeps failing to copy frames."""
+        """Return all tasks with the same picture as `task`; [] if the worker fails to copy them."""
         if task not in self or not self.does_copy(worker):
             return []
         return [*self._tasks[self._hold_of[task]].values()]
@@ -156,7 +165,8 @@ def hold_summary(job: Job, copied: int, saved_s: float, frames: int) -> HoldSumm
     `frames` is the job's number of frames, including those added later; 0 if it is unknown.
     """
     if job.hold_finding is HoldFinding.DIFFERS:
-        if not job.held_frames:  # The job has no holds, so another kind of reuse failed the check.
+        # Without held frames, the check that has failed was about another way of reusing frames.
+        if not job.held_frames:
             return None
         sentence = "No frame is copied, as a check has found a difference."
     elif job.hold_finding is HoldFinding.NEEDS_FIXED_SEED:

@@ -25,13 +25,15 @@ SHORTEST_S: Final = 1.0
 LONGEST_S: Final = 30.0
 """The longest time for a range. It limits the wait for updates and the cost of a lost machine."""
 
-# `LONGEST_S` never cuts a range below this many slices, as fewer rows would be mostly margin.
+# `LONGEST_S` never limits a machine to fewer slices at once than this, as a thinner strip of the
+# image would be mostly margin.
 _FEWEST_SLOW_SLICES: Final = 4
-# A machine gets only this part of its share at once, as later slices may be harder.
+# A machine gets only this part of its share of the slices at once, as later slices may be slower.
 _PART_OF_SHARE: Final = 0.55
-# A range below this part of a machine's work so far costs more overhead than it balances.
+# A machine gets at least this fraction of the slices that it has rendered so far, within its share.
+# The overhead of fewer slices would outweigh the better balance between machines.
 _SMALLEST_PART: Final = 0.5
-# A range grows by at most this factor, as the last one may have been unusually easy.
+# A machine gets at most this many times as many slices as last time, as those may have been easy.
 _MAX_GROWTH: Final = 16
 _CLEARLY_FASTER: Final = 1.15
 
@@ -70,7 +72,7 @@ class RangeTimes(NamedTuple):
         return self.slices / max(self.seconds, 0.001)
 
     def left_of(self, slices: int, after_s: float) -> float:
-        """Return how many slices of a range are probably left after a time."""
+        """Return how many of `slices` this machine probably has left after `after_s` seconds."""
         return max(0.0, slices - after_s * self.slices_per_s)
 
 
@@ -149,7 +151,7 @@ def image_part(parameters: Mapping[str, Any]) -> ImagePart | None:
 
 
 def following_slices(first: bytes, others: Iterable[bytes]) -> list[int]:
-    """Return the slices of the leading tasks in `others` that can form a range with `first`.
+    """Return the slices at the start of `others` that can be rendered in one go with `first`.
 
     Each task is given by its commands.
     """
@@ -170,7 +172,10 @@ def with_slices(parameters: Mapping[str, Any], more: int) -> dict[str, Any]:
 
 
 def is_range_file(path: str) -> bool:
-    """Return whether a result is never delivered: a part of an image, or a deadline's probe."""
+    """Return whether a result is only for the farm's own use, and is never delivered.
+
+    Such files are the parts of a divided image, and test frames that measure time for a deadline.
+    """
     return path.startswith(f"{RANGES_FOLDER}/")
 
 

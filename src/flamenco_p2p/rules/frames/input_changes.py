@@ -1,4 +1,4 @@
-"""Tell artists why a frame has changed, by comparing the scene values behind two of its keys."""
+"""Tell artists why a frame has changed, by comparing the scene's values in two versions."""
 
 from __future__ import annotations
 
@@ -11,7 +11,8 @@ from typing import Final, NamedTuple
 from flamenco_p2p.in_blender.protocol.frame_inputs import ORDER, STEP, InputLine
 
 _Place = tuple[str, ...]
-# The lines of one data-block, keyed by the place of a property and the moment of its evaluation.
+# The values of one data-block, keyed by the property's path and the moment or view layer in which
+# it was evaluated.
 _Lines = Mapping[tuple[_Place, str], InputLine]
 
 _KINDS: Final = ("Scene", "Object", "Camera", "Light", "World", "Material", "NodeTree", "Image")

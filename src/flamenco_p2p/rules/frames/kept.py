@@ -27,7 +27,8 @@ from flamenco_p2p.rules.files.transfer_mode import (
 from flamenco_p2p.rules.frames.output_files import format_of_frames, output_files
 from flamenco_p2p.rules.jobs.blender_needs import version_fits
 
-COMPARED_FOLDER: Final = "kept-frames"  # This folder lies in the job's checkout.
+# This folder of a job's checkout has the earlier pictures with which new renders are compared.
+COMPARED_FOLDER: Final = "kept-frames"
 _SAME_FILES: Final = ("has_previews", "no_extension")
 
 Settings = Mapping[str, Any]
@@ -45,7 +46,7 @@ def place_to_compare(result: str) -> str:
 
 
 def name_to_compare(name: str) -> str:
-    """Return the name of the earlier picture that lies beside a new file in a shared folder."""
+    """Return the name for the earlier picture that lies beside a new file, for their comparison."""
     return f".kept.{name}"
 
 

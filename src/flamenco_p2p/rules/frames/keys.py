@@ -11,12 +11,16 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p.in_blender.protocol.keys import KeySet
 
-KEYS_SINCE: Final = (4, 5)  # Older versions of Blender get no keys.
+# Frame keys, the digests that prove a frame unchanged, need at least this version of Blender.
+KEYS_SINCE: Final = (4, 5)
 
-_SHARE_FOR_NOTHING: Final = 0.03  # Keys may take this share of the render time without any gain.
+# Computing frame keys may take this share of the render time, even if no frame can be reused.
+_SHARE_FOR_NOTHING: Final = 0.03
 _SHARE_OF_SAVINGS: Final = 0.5
-_SHARE_OF_MEMORY: Final = 0.5  # The artist goes on working, and the scene may have grown.
-_LEAST_S: Final = 20.0  # Blender must open two files, however short their frames are.
+# Only this share of the free memory is used, as the artist works on and the scene may have grown.
+_SHARE_OF_MEMORY: Final = 0.5
+# Computing frame keys gets at least this long, as Blender must first open two versions of the file.
+_LEAST_S: Final = 20.0
 _LEAST_FOR_OLDER_S: Final = 3.0
 
 _VERSION_NUMBER: Final = re.compile(r"(?:[\W_]v)?[\W_]*\d+$")
@@ -60,7 +64,7 @@ def spread_order(frames: Iterable[int]) -> list[int]:
 def known_pictures(
     keys: Mapping[int, str], earlier: Mapping[str, Mapping[int, str]], may_move: Container[int]
 ) -> dict[int, Picture]:
-    """Return a picture for each frame whose key an earlier job has.
+    """Map frames to pictures of earlier jobs that have the same key (digest of the scene).
 
     `earlier` has the keys of each earlier job, the preferred job first. Within a job, the frame
     with the same number is preferred. Only frames in `may_move` take a picture of another number.
@@ -79,10 +83,10 @@ def known_pictures(
 def comparable_keys(
     recorded: Mapping[int, KeySet], keys: Collection[KeySet]
 ) -> Mapping[int, KeySet]:
-    """Return the keys that workers have recorded, if they evaluate the scene as this machine does.
+    """Return the frame keys that workers have recorded; {} if this machine computes other keys.
 
-    Another processor may round differently. At least one key must equal one of this machine's
-    `keys` to show that it does not.
+    Another processor may round differently. So at least one recorded key must equal one of this
+    machine's `keys`.
     """
     own = {one.of_render for one in keys}
     return recorded if any(one.of_render in own for one in recorded.values()) else {}
@@ -97,7 +101,7 @@ def has_room_for_two(peak_bytes: int, available_bytes: int) -> bool:
 
 
 def time_for_keys_s(frames: int, found: int, frame_s: float) -> float:
-    """Return the total time allowed for the keys of a new version and of the version before it.
+    """Return the time allowed for computing the frame keys of a new version and its predecessor.
 
     The time grows with the number of reusable frames that have been `found` so far.
     """
@@ -106,7 +110,7 @@ def time_for_keys_s(frames: int, found: int, frame_s: float) -> float:
 
 
 def time_for_older_keys_s(due: int, found: int, frame_s: float) -> float:
-    """Return the total time allowed for the keys of all older versions.
+    """Return the total time allowed for computing the frame keys of all older versions of a shot.
 
     These keys can only save the `due` frames, for which the latest version has no picture.
     """

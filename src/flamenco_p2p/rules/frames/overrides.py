@@ -25,7 +25,8 @@ _ENGINES: Final = {"cycles": "CYCLES", "workbench": "BLENDER_WORKBENCH"}
 _MARK: Final = "# The job's overrides"
 _OUTPUT_PATH: Final = "render.filepath"
 _TEXTS: Final = (".body", ".text", ".stamp_note_text")
-# These properties are read into job settings at submission, and the job's tasks are made from them.
+# This maps properties of the scene to the job settings that are read from them at submission. The
+# job's tasks are made from these settings.
 _SETTINGS: Final = {
     **dict.fromkeys(("frame_start", "frame_end", "frame_step"), "frames"),
     **dict.fromkeys(("render.fps", "render.fps_base"), "fps"),
@@ -119,7 +120,7 @@ def check_changed_overrides(
 def check_against_settings(
     overrides: Overrides, settings: Mapping[str, Any], *, scene_output: bool
 ) -> None:
-    """Raise `Refused` if a setting of a new job takes the place of an override."""
+    """Raise `Refused` if an override would have no effect, as a setting of the new job wins."""
     names = set(map(_in_scene, overrides))
     if _OUTPUT_PATH in names and "render_output_path" in settings and not scene_output:
         raise Refused(
@@ -186,7 +187,8 @@ def override_script(overrides: Mapping[str, OverrideValue]) -> str:
     """Return the script that sets overrides in Blender. It raises an exception if one is wrong."""
     lines = [_MARK, "import bpy", "scene = bpy.context.scene"]
     for name, value in overrides.items():
-        lines += (repr(name), *_statements(name, value))  # Error messages quote the bare name.
+        # The name comes first, as a statement of its own, so that error messages can quote it.
+        lines += (repr(name), *_statements(name, value))
     return "\n".join(lines)
 
 
@@ -245,7 +247,8 @@ def with_samples(overrides: Overrides, samples: int) -> Overrides:
 
 def _samples(value: OverrideValue) -> Sequence[str]:
     if (part := _PERCENTAGE.fullmatch(str(value))) and 1 <= int(part[1]) <= 100:
-        # The script remembers the original counts, as it may run again in a file that stays open.
+        # The script saves the original sample counts, so that the percentage is not applied twice
+        # if it runs again in a file that stays open.
         of_layers = (
             "for layer in scene.view_layers: "
             "layer['own samples'] = layer.get('own samples', layer.samples); layer.samples = "

@@ -19,14 +19,16 @@ from flamenco_p2p.farm.raw_passes import MOST_PASS_SOURCES, PassSource
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames
 
-# Only these job types get keys for the frames of a later version, and reusing passes needs keys.
+# Reusing raw passes needs frame keys (digests of the scene), which only these job types get.
 JOB_TYPES: Final = ("simple-blender-render",)
 
 
 class OwnedFrame(NamedTuple):
     worker: WorkerId
     frame: int
-    name: str = ""  # The name of the raw passes. It is empty if the task checks a kept frame.
+    # The name under which the raw passes are stored. It is empty if the task instead checks a frame
+    # that was kept from an earlier version.
+    name: str = ""
 
 
 def pass_sources(frames: Mapping[int, tuple[str, FinishedFrame]]) -> list[PassSource]:
@@ -78,7 +80,8 @@ class PassOwners:
 
     def __init__(self, frames: Mapping[int, OwnedFrame] | None = None) -> None:
         self._frames = dict(frames or {})  # The keys are task numbers.
-        self._first_check: int | None = None  # This is a task number.
+        # This is the number of the first task that got raw passes.
+        self._first_check: int | None = None
 
     def __bool__(self) -> bool:
         return bool(self._frames)
@@ -88,13 +91,19 @@ class PassOwners:
         return owned if owned and owned.worker == worker else None
 
     def is_first_check(self, task: int) -> bool:
-        """Return whether this is the first task to get raw passes; that task is always checked."""
+        """Return whether this is the first task to get raw passes.
+
+        That task is always checked against a fresh render.
+        """
         if self._first_check is None:
             self._first_check = task
         return task == self._first_check
 
     def note_unfinished(self, task: int) -> None:
-        """Note that an attempt has ended without a result, so its check has not happened."""
+        """Note that an attempt has ended without a result.
+
+        If its task was the one to be checked first, the next task with raw passes is checked.
+        """
         if task == self._first_check:
             self._first_check = None
 

@@ -1,6 +1,7 @@
 """Find the frames that were rendered after somebody had saved a job's shared files again.
 
-Files are compared with their states at submission, not with a clock: a file server's may be off.
+Files are compared with their states at submission, not by time, as a file server's clock may be
+wrong.
 """
 
 from __future__ import annotations

@@ -83,7 +83,7 @@ class SuspiciousFrames:
         self._check_around(one.frame for one in new)
 
     def verdict(self, frame: int) -> Verdict | None:
-        """Return the verdict that has let a frame keep its present picture."""
+        """Return the verdict by which a frame has kept its picture after a re-render, or None."""
         return self._settled.get((frame, _checksum(self.frames[frame].look)))
 
     def to_render_again(self, *, is_idle: bool) -> Iterator[tuple[int, SeenFrame]]:
@@ -103,7 +103,7 @@ class SuspiciousFrames:
         self, looks: Mapping[int, FrameLook], first: WorkerId, second: WorkerId,
         erring: WorkerId | None, *, is_second_safer: bool,
     ) -> list[Verdict]:  # fmt: skip
-        """Judge the frames of the worker `first` by the `looks` that `second` has rendered again.
+        """Compare the frames of the worker `first` with the `looks` of their renders by `second`.
 
         `erring` is the worker whose Blender has reported errors, if only one of the two has.
         `is_second_safer` says that only `first` has had errors anywhere in the job; these may have

@@ -76,7 +76,7 @@ class PendingPause(NamedTuple):
 
 
 def pending_pause(tasks: Sequence[EarlyTask]) -> PendingPause | None:
-    """Return the pause that holds a job's later tasks back, given the open tasks up to it.
+    """Return the pause that holds a job's later tasks back, given the unfinished tasks up to it.
 
     Return None if there is no pause, or if it depends on later tasks, which must then run.
     """

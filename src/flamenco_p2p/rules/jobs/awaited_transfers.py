@@ -34,7 +34,7 @@ def late_results_notice(job: JobId, late: LateResults) -> Notice:
 
 
 def stalled_delivery_note(titles: Iterable[str], receiver: str, holders: Sequence[str]) -> str:
-    """Return a sentence about undelivered results of several jobs, as for the farm's status."""
+    """Return a sentence for the farm's status about results that `receiver` cannot fetch."""
     jobs = join_names([f"“{title}”" for title in dict.fromkeys(titles)], 3)
     return (
         f"Some results of {jobs} are not in their folder yet, "

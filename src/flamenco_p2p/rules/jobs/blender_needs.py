@@ -142,7 +142,7 @@ def join_device_needs(one: DeviceNeed, other: DeviceNeed) -> DeviceNeed:
 
 
 def common_device_need(one: DeviceNeed, other: DeviceNeed) -> DeviceNeed:
-    """Return the needs of a scene on which the reports of two machines agree.
+    """Return those device needs of a scene that two machines have both reported.
 
     `unfit` is dropped: even if a Blender version lacks something on both machines, other machines
     may have another build of it.

@@ -27,7 +27,7 @@ from flamenco_p2p.farm.notices import Notice, errors
 from flamenco_p2p.rules.units import describe_duration
 
 _MIN_SHARE: Final = 100
-"""An estimate needs one in this many tasks finished: the first frames are often the quickest."""
+"""One in this many tasks must be finished for an estimate, as first frames are often quickest."""
 
 FAILING: Final = 2
 """After this many failed attempts in a row, a job gets no estimate."""
@@ -51,7 +51,9 @@ PHASES: Final = (
     TimeUse.RENDERING, TimeUse.STARTING, TimeUse.REOPENING, TimeUse.COPYING, TimeUse.SAVING,
 )  # fmt: skip
 """The phases of a rendering task; they are named as in `farm.completion.TaskTimes`."""
-_NEGLIGIBLE: Final = 0.01  # This share of the time does not change the percentage that people see.
+# Up to this share of a job's machine time may be unexplained, as that hardly changes the percentage
+# of rendering that people see.
+_NEGLIGIBLE: Final = 0.01
 _HIGH_SHARE: Final = 0.75  # If this share of the time was rendering, no advice is needed.
 _WORTH_ADVICE_S: Final = 60.0
 _WORTH_ADVICE: Final = 0.1
@@ -139,7 +141,7 @@ def failing_estimate(failed_in_a_row: int) -> JobEstimate | None:
 def _estimate_on(workers: Collection[WorkerId], sample: Sequence[TaskDuration]) -> StepEstimate:
     """Return the average time per step on these workers, each by its own speed in `sample`.
 
-    As many equal machines with this time would get as far as these workers do.
+    It is their harmonic mean: as many machines with this time would do the same work together.
     """
     step_time, by_worker = _estimate(sample), defaultdict[bytes, list[TaskDuration]](list)
     for one in sample:
@@ -171,7 +173,8 @@ def remaining_work(job: Job, running: Sequence[int]) -> tuple[int, int]:
     """Return how many steps and tasks of a job are still to be done.
 
     Failed and canceled tasks do not count; they are assumed to be as large as the other tasks.
-    `running` has the steps left of each running task. Small tasks beside a long one count in part.
+    `running` has the steps left of each running task. While a task with many steps runs, the number
+    of tasks is at most the number of such tasks that the remaining steps would fill.
     """
     undone = job.tally.total - job.tally.done
     tasks = undone - job.tally.failed - job.tally.canceled
@@ -204,7 +207,8 @@ def run_time_limit(*, ran_ms: int, limit_ms: int) -> Notice | None:
 def usual_step_ms(finished_tasks: Sequence[TaskDuration], *, has_holds: bool = False) -> int:
     """Return how long a step usually takes, in milliseconds; 0 if too few tasks are finished.
 
-    With `has_holds`, one task is enough: a job whose frames are copies may render only once.
+    With `has_holds`, one task is enough: a job whose frames all show the same picture may render
+    only one of them, and copy the rest.
     """
     if len(finished_tasks) < (1 if has_holds else MIN_FINISHED_TASKS):
         return 0
@@ -267,7 +271,7 @@ def is_slow(*, ran_ms: int, steps_done: int, steps_total: int, usual_ms: int) ->
 def split_phases(
     uses: Mapping[TimeUse, float], phases: Mapping[TimeUse, float]
 ) -> dict[TimeUse, float]:
-    """Return a job's uses of machine time, with the measured phases split off from `REST`.
+    """Return a job's machine time by use, with the measured phases taken out of the use `REST`.
 
     A task may begin while the results of the previous task are being saved, so the phases may add
     up to more than `REST` has. Rendering is then counted first.
@@ -313,7 +317,7 @@ def _sentence(use: TimeUse, time: MachineTime, worker_name: Callable[[WorkerId],
         what = "starting Blender, opening the file and evaluating any earlier frames it needs"
         if time.starts <= 2 * len(time.workers):
             return f"{what}. A machine does so when it begins the job, or returns to it."
-        # Larger chunks only help if Blender does not stay open between them.
+        # Larger chunks are only advised if Blender has started anew for many of the chunks.
         if 2 * (time.starts - time.lost - len(time.workers)) >= time.rendered:
             return f"{what}, {time.starts} times. To do so less often, {_MORE_FRAMES}."
         again = "It starts again after an interruption, and for frames that run at the same time."

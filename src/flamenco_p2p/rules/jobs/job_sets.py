@@ -20,7 +20,7 @@ from flamenco_p2p.rules.jobs.plain_views import state_rank, states_text
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, JOB_ACTIONS, SCHEDULABLE, JobAction
 
 ARRIVAL_MS: Final = 10 * 60_000
-"""A set waits for its missing jobs this long after its newest job has arrived."""
+"""A set of jobs expects its remaining jobs for this long after its newest job was submitted."""
 
 OF_SET: Final = "set"  # These two topics exist only in notifications, not in the stored journal.
 _OF_MEMBER: Final = "job of a set"
@@ -57,7 +57,8 @@ def affected_statuses(requested: JobStatus, present: Collection[JobStatus]) -> f
             return SCHEDULABLE
         case JobAction.RUN:
             return _PAUSED
-        # As with a job's frames, the missing jobs are requeued; all jobs only if all are done.
+        # Only failed and canceled jobs are requeued, unless all jobs are completed. A job treats
+        # its frames in the same way.
         case JobAction.REQUEUE:
             return ENDED_STATUSES if {*present} == {JobStatus.COMPLETED} else _UNSUCCESSFUL
         case _:
@@ -86,7 +87,8 @@ def with_set_entries(
     including the deleted ones.
     """
     members = {job.id for jobs in sets for job in jobs}
-    marked = [  # A deadline in danger is not marked, as it cannot wait for the set's end.
+    # News that a deadline is in danger stays unmarked, so that it is sent before the set has ended.
+    marked = [
         replace(one, topic=_OF_MEMBER) if one.about in members and one.deed != "deadline" else one
         for one in entries
     ]
@@ -100,7 +102,8 @@ def is_unsent(entry: JournalEntry, sent: Collection[str]) -> bool:
     `sent` has the ids, in hexadecimal, of the entries that were sent.
     """
     own = entry.id.hex()
-    # A set's entry has an id that ends with a time, and deleting a job can make that time earlier.
+    # The id of a set's entry ends with a time, which may become earlier if a job is deleted. So the
+    # entry counts as sent if one with the same or a later time was sent.
     if entry.topic == OF_SET:
         return not any(one.startswith(own[:_ID_DIGITS]) and one >= own for one in sent)
     return entry.topic != _OF_MEMBER and own not in sent

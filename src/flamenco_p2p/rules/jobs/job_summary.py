@@ -45,7 +45,7 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
         machines = 0  # A worker still counts as working for a moment after its last task.
     is_stopped = was_stopped(job)
     error = job.error or Notice()
-    # Otherwise the job's error may be an old one.
+    # `job.error` may be left over from an earlier failure, so it only counts in these two cases.
     has_failed = is_stopped or job.cause is Cause.FAILED_TASK
     is_final = has_failed and job.spec.checkout is not None and needs_new_file(error)
     failure, repair = ("", None) if obstacle is None else obstacle

@@ -68,7 +68,7 @@ _SETTLED: Final = (
     codes.FINISHED_AGAIN,
     codes.RENDERED_INSTEAD,
     codes.FINAL_VIDEO,
-)  # These notices leave nothing to do, so their actions are never a job's next action.
+)  # These notices need no reaction, so their buttons are never offered as a job's next action.
 _WAYS_OUT: Final = {
     Code.HELD_UP: Action(ActionKind.CONTINUE, "Continue anyway"),
     Code.AFTER: Action(ActionKind.START_NOW, "Start now"),
@@ -100,8 +100,8 @@ class JobFacts(Struct, frozen=True, kw_only=True):
     had_machine: bool = False
     transfers: AwaitedTransfers = AwaitedTransfers()
     undelivered: int = 0  # The number of undelivered files; lists count only late ones.
-    # Each item has a group of errors, a text about the tasks that it has failed for good, and a
-    # repair.
+    # Each item has a group of errors, a text about the tasks that have failed for good with these
+    # errors, and a repair.
     errors: Sequence[tuple[ErrorGroup, str, Repair | None]] = ()
     is_failing: bool = False  # True if the job's last attempts have all failed.
     # The number of frames for which Blender is first evaluating earlier frames.
@@ -123,7 +123,7 @@ class JobFacts(Struct, frozen=True, kw_only=True):
 
     @property
     def delivered(self) -> JobSummary | None:
-        """The job's summary by its delivered results, if it would otherwise look finished."""
+        """The job's summary counting only delivered results; None unless it would look finished."""
         return delivered_summary(self.summary, self.transfers.results)
 
     @property
@@ -183,7 +183,7 @@ def next_action(actions: Iterable[Action]) -> Action | None:
 def shown(
     notice: Notice, topic: Topic, severity: Severity, *actions: Action, **more: Any
 ) -> JobNotice:
-    """Return a notice with its words, as a job's view shows it.
+    """Return a notice with its texts and its buttons, as a job's view shows it.
 
     `more` sets further fields of the result, or replaces words from the table of notices.
     """
@@ -240,7 +240,7 @@ def _waiting(facts: JobFacts) -> Iterator[JobNotice]:
     if summary.state is JobState.WAITING and summary.repair:
         notice = said(summary.failure, codes.UNRENDERABLE)
         yield shown(notice, Topic.FAILURE, Severity.ERROR, *_repairs(summary.repair))
-        # The notice above already explains why no machine can render.
+        # Reasons that list workers are dropped, as the notice above says why none can render.
         reasons = [one for one in reasons if not one.workers]
     if stalled := facts.transfers.machines:
         yield shown(stalled_machines_notice(stalled), Topic.WAITING, Severity.INFO)
@@ -295,7 +295,8 @@ def _ways_out(facts: JobFacts, reason: Reason) -> list[Action]:
     if code is Code.NOT_AWAKE and (asleep := kept_by(WorkerCode.ASLEEP)):
         actions.append(_for_machines(ActionKind.WAKE, "Wake", asleep))
     if code is Code.NO_TAG:
-        if job.spec.worker_tag is not None:  # Without this, the job's tag has been deleted.
+        # A deleted tag is None, and cannot be given to a machine.
+        if job.spec.worker_tag is not None:
             first = min(kept_by(WorkerCode.TAG), key=lambda one: one.id not in facts.awake)
             actions.append(_for_machines(ActionKind.TAG_MACHINE, "Tag", [first]))
         actions.append(Action(ActionKind.REMOVE_TAG, "Allow all machines"))

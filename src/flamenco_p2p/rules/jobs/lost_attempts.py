@@ -17,8 +17,8 @@ from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 
-# An attempt that a merge left without a lease stays open this long, as its worker asks within
-# seconds whether it may go on.
+# After two parts of a split farm have merged, an attempt without a lease stays open this long, as
+# its worker asks within seconds whether it may go on.
 STRAY_WAIT_MS: Final = 30_000
 BEGINS_WITHIN_MS: Final = 5000  # A worker may begin a task this long after it was last heard.
 _WENT_ON: Final = "It went on while the farm was split, until its machine was reached again"
@@ -45,7 +45,7 @@ class Running(NamedTuple):
 
 
 class Stray(NamedTuple):
-    """A merge has left an attempt open, although no worker holds a lease on it."""
+    """An attempt is open without a worker's lease, after two parts of a split farm have merged."""
 
     for_ms: int
 
@@ -92,8 +92,8 @@ def repairs(case: Case, sign: Sign) -> Iterator[AssignTask | HandBackTasks | Pro
         case _ if stored is None or (stored.id in case.leases) != isinstance(sign, Missed):
             return  # The farm and the worker no longer disagree.
         case Missed() if _begins_anew(case, sign):
-            # The attempt ends when the worker was last heard, but 0 would mean now. With 1, an
-            # attempt without any report ends where it has begun.
+            # The attempt ends when the worker was last heard. The time is at least 1, as 0 would
+            # mean now; an attempt without any report then ends at the time at which it has begun.
             heard_ms, why = max(1, sign.heard_ms), Notice(causes.RESTARTED)
             yield HandBackTasks(
                 worker=case.worker, attempt=stored.id, notice=why, heard_ms=heard_ms
@@ -107,7 +107,7 @@ def repairs(case: Case, sign: Sign) -> Iterator[AssignTask | HandBackTasks | Pro
                 job, no = case.task.key
                 yield ProlongAttempt(job=job, task=no, attempt=stored.id, message=_WENT_ON)
         case Stray(for_ms) if for_ms >= STRAY_WAIT_MS or not _can_resume(case, stored):
-            # At older levels, handing back one attempt ends all attempts of its worker.
+            # On a farm with older tables, handing back one attempt ends all attempts of its worker.
             is_alone = case.level >= levels.STRAY_ATTEMPTS
             if is_alone or not case.is_busy:
                 yield HandBackTasks(worker=case.worker, attempt=stored.id if is_alone else None)
@@ -143,9 +143,9 @@ def _went_on(lost: Attempt, since_ms: int | None) -> bool:
 def _begins_anew(case: Case, lease: Missed) -> bool:
     """Return whether a restarted worker's task returns to the queue, for a fresh attempt.
 
-    Then the time of the break counts in no attempt. A task with saved frames does not return, as
-    these belong to their attempt. The worker's next frame returns only once, because the worker
-    counts by attempt how often a frame has ended its program.
+    Then the time of the restart counts in no attempt. A task with saved frames does not return, as
+    these belong to their attempt. The frame that the worker would render next returns only once,
+    because the worker counts for each attempt how often its frame has ended the worker's program.
     """
     is_first_time = all(one.cause.code != causes.RESTARTED for one in case.attempts)
     is_short = case.is_on_node and lease.steps_total == 1 and case.level >= levels.EARLIER_END

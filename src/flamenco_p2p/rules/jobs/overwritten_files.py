@@ -73,9 +73,10 @@ def _is_in_any(path: str, folders: Iterable[str]) -> bool:
 
 
 def stand_in(nodes: Iterable[NodeView]) -> NodeId | None:
-    """Return the node that protects people's files while the manager is too old to do so.
+    """Return the node that backs up files before tasks overwrite them, in place of an old manager.
 
-    Only one node may, or each would make a copy. Return None if the manager can, or no node can.
+    Only one node may, or each would make a copy. Return None if the manager's version does this
+    itself, or if no node can.
     """
     able = [
         node

@@ -22,7 +22,7 @@ ALMOST_FULL: Final = 0.95
 """A job's bar is at most this full until its results have arrived, so people still see a gap."""
 
 _STATES_IN_0_1_0: Final = {"active": "rendering", "queued": "waiting", "completed": "done"}
-# In that version, a job that waits for approval has an activity that begins so.
+# In version 0.1.0, the activity text of a job that waits for approval begins with these words.
 _TO_APPROVE_IN_0_1_0: Final = "Its test frames are there"
 
 
@@ -43,7 +43,7 @@ def progress_text(done: int, total: int, noun: str, failures: str, state: str) -
     if state == "done":
         return count
     is_idle = state in ("waiting", "paused")
-    # A later step is, for example, the preview video.
+    # All frames may be done while later steps, such as the preview video, still wait.
     rest = "later steps remain" if noun and is_idle and done == total > 0 else ""
     return ", ".join(filter(None, (f"{done:,} of {count}", failures or rest)))
 

@@ -113,8 +113,8 @@ def _would_leave_cards(error: Notice, job: Job) -> bool:
     need = job.spec.overridden_device
     if need.cpu_allowed:
         return False
-    # If the farm has read the scene, the need names at least its engine. A scene that it has not
-    # read may be set to GPU.
+    # If the farm has read the scene, `need` names at least its render engine. An unread scene may
+    # be set to a graphics card.
     is_scene_known = need.eevee or bool(need.features)
     return need.gpu or not is_scene_known or error.concerns(*_CYCLES_WANTED_CARD)
 
@@ -142,7 +142,8 @@ def _has_scene(job: Job) -> bool:
 
 
 def _half_the_samples(overrides: Overrides) -> Overrides:
-    # If the job overrides Blender's own property, halve that, as it could undo `samples`.
+    # If the job overrides a sample property of Blender directly, that override is halved, as it
+    # could undo the override `samples`.
     name = next((one for one in _SAMPLE_PROPERTIES if one in overrides), "samples")
     found = _SAMPLES.fullmatch(str(overrides.get(name, "100%")))
     if found is None or not (half := int(found[1]) // 2):

@@ -60,7 +60,7 @@ class TaskPage(NamedTuple):
 
 
 class RerenderPlan(NamedTuple):
-    requeued: tuple[int, ...]  # These task numbers are sent with the first page.
+    requeued: tuple[int, ...]  # These task numbers are sent together with the first of `pages`.
     added: tuple[int, ...]
     # There is at least one page, and no task comes before a task that it depends on.
     pages: list[TaskPage]
@@ -140,9 +140,9 @@ def _find_existing(
 ) -> ExistingTask | None:
     """Return the job's task that corresponds to a script's task; None if it must be added.
 
-    The result is also None if the same request has added the task before. If two parts of a farm
-    have added the same task with different numbers, the task by which frames are counted is
-    returned.
+    The result is also None if the same request has added the task before. If two parts of a split
+    farm have added the same task with different numbers, the task with the greater number is
+    returned, as the job's progress counts that one.
     """
     if not existing or any(one.no == own_no for one in existing):
         return None
@@ -171,7 +171,7 @@ def _in_dependency_order(tasks: Sequence[CompiledTask]) -> Iterator[CompiledTask
 def _split_into_pages(
     new: Sequence[CompiledTask], waiting: Sequence[CompiledTask], numbers: Mapping[int, int]
 ) -> Iterator[TaskPage]:
-    """Yield the `new` tasks in pages, with the dependencies of `waiting` tasks on them."""
+    """Yield the `new` tasks in groups, with the dependencies of `waiting` tasks on each group."""
     page, size = TaskPage([], []), 0
 
     def complete() -> TaskPage:

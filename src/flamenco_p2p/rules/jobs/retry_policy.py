@@ -79,7 +79,8 @@ def judge_failure(facts: FailureFacts, thresholds: FailureThresholds) -> Failure
     limit = thresholds.max_tries
     if counted and needs_new_file(counted[-1].error):
         limit = min(limit, _TRIES_WITH_THE_SAME_FILE)
-    # Workers that have not tried yet get a chance, up to the limit.
+    # The task fails for good once `limit` different workers have failed it. Repeated tries by the
+    # same workers only count when no worker is left that has not tried.
     has_failed = len({one.worker for one in counted}) >= limit or (
         facts.untried == 0 and (len(counted) >= limit or not facts.may_repeat)
     )
@@ -127,7 +128,7 @@ class LosingStreak(Struct, frozen=True, kw_only=True):
     done_by_others: int = 0  # How many of the failed tasks other workers have completed.
     message: str = ""  # The most frequent error message.
     last_ms: int = 0  # When the worker last failed.
-    jobs: frozenset[JobId] = frozenset()  # The jobs to which the failed tasks belong.
+    jobs: frozenset[JobId] = frozenset()
 
     @property
     def is_long(self) -> bool:

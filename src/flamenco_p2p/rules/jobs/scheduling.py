@@ -110,7 +110,10 @@ def is_outdated(reserved: Assignment, worker: WorkerId, job: Job) -> bool:
 def reserved_epoch(
     attempt: AttemptId, worker: WorkerId, task: TaskKey, epoch: int, job: Job
 ) -> int:
-    """Return in which of a task's rounds, up to `epoch`, an attempt was reserved; 0 if in none."""
+    """Return the task's epoch, at most `epoch`, in which an attempt was reserved; 0 if in none.
+
+    A task's epoch is a counter that grows each time the task is requeued.
+    """
     earlier = range(epoch, 0, -1)
     return next(
         (n for n in earlier if reserved_attempt(attempt, worker, task, n, job) == attempt), 0

@@ -104,7 +104,7 @@ def set_view(members: Sequence[JobFacts], arrived: Sequence[Job], most: int) -> 
 
 
 def _merged_notices(views: dict[NamedJob, JobView], lead: NamedJob) -> list[JobNotice]:
-    """Return the leading job's notices and all jobs' problems; equal notices are merged."""
+    """Return all notices of the job `lead` and the problems of all jobs, with equal ones merged."""
     equal = defaultdict[tuple[str, str], dict[NamedJob, JobNotice]](dict)
     for job, view in views.items():
         for one in view.notices:

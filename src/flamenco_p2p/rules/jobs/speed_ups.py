@@ -58,16 +58,17 @@ LEAST_GAIN: Final = 1.3
 _BEFORE_OFFER: Final = (0.5,)
 _AFTER_CLICK: Final = (0.95, 0.25, 0.75)
 
-_LEAST_SHARE: Final = 1 / 3  # The phase must take this share of a frame's time.
+# A setting is only tried if the work that it can shorten takes this share of a frame's time.
+_LEAST_SHARE: Final = 1 / 3
 _LEAST_SAVING_S: Final = 60.0
 _SAVING_PER_COST: Final = 10
-# This many tasks must be done first: test frames and first frames never wait for a comparison.
+# Trying a setting may only delay a job after this many tasks, so its first frames come quickly.
 _TASKS_BEFORE: Final = 6
 _RESTING: Final = (JobState.APPROVAL, JobState.DONE)
 
 
 def places(job: Job, setting: Setting, gain: float | None) -> tuple[float, ...]:
-    """Return where in a job frames should be compared, as shares of its tasks.
+    """Return when to render a frame with and without a setting, as shares of the job's tasks.
 
     `gain` is the measured speed-up factor, or None before the first comparison.
     """
@@ -78,7 +79,7 @@ def places(job: Job, setting: Setting, gain: float | None) -> tuple[float, ...]:
 
 
 def cost_s(frame_s: float, starting_s: float) -> float:
-    """Return how long a comparison takes: three frames, and two starts of Blender."""
+    """Return how long it takes to try a faster setting: three frames, and two starts of Blender."""
     return 3 * frame_s + 2 * starting_s
 
 
@@ -101,7 +102,7 @@ def is_worth_a_delay(
     """
     if not is_schedulable(job) or job.tally.done < _TASKS_BEFORE:
         return False
-    # The first frames of a Blender mislead, as they also load Cycles itself.
+    # The time of a Blender's first frame is misleading, as it includes loading Cycles itself.
     if all(one.is_first for one in samples):
         return False
     saving_s = _saving_s(setting, samples, job.steps_total - job.steps_done)

@@ -183,7 +183,7 @@ INEFFECTIVE_ACTIONS = {(JobStatus.FAILED, JobAction.PAUSE), (JobStatus.CANCELED,
 TASK_ACTIONS = {
     TaskStatus.QUEUED: TaskAction.REQUEUE,
     TaskStatus.SOFT_FAILED: TaskAction.REQUEUE,
-    # Only a worker can make a task active, so this request requeues it.
+    # Only a worker can make a task active, so a request for this status requeues the task.
     TaskStatus.ACTIVE: TaskAction.REQUEUE,
     TaskStatus.CANCELED: TaskAction.CANCEL,
     TaskStatus.FAILED: TaskAction.FAIL,

@@ -38,7 +38,7 @@ _ROLES_OF_CHUNKS: Final = {
 }
 
 
-@lru_cache(2)  # SQL asks for the role, and then for the frames of the same task.
+@lru_cache(2)  # One SQL statement calls this twice for a task: for its role and for its frames.
 def derive_role(job_type: str, name: str, commands: bytes = b"[]") -> tuple[TaskRole, str]:
     """Return a task's role and frames. Without its commands, only its name tells them."""
     chunk = _CHUNK.fullmatch(name)

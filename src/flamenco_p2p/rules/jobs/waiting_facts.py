@@ -16,7 +16,8 @@ from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import MachinePresence, Worker
 from flamenco_p2p.rules.workers.presence import presence_of
 
-SECOND_ATTEMPT: Final = "a second attempt"  # This text stands in place of a task's name.
+# Messages use this text in place of a task's name if a worker repeats another worker's frame.
+SECOND_ATTEMPT: Final = "a second attempt"
 
 
 class Dependency(Struct, frozen=True, kw_only=True):
@@ -40,7 +41,10 @@ class WakeTime(NamedTuple):
 
 
 class JobWork(NamedTuple):
-    """What a worker does in a job. `tasks` has their names, and is empty for a second attempt."""
+    """What a worker does in a job.
+
+    `tasks` has the names of its tasks. It is empty if the worker repeats another worker's frame.
+    """
 
     job: JobId
     tasks: tuple[str, ...]
@@ -64,7 +68,9 @@ class FarmContext(Struct, frozen=True, kw_only=True):
     farm_is_paused: bool = False
     has_provider: bool = False
     provider_trouble: str = ""
-    held_back: bool = False  # True while a new manager does not assign tasks of older jobs yet.
+    # True while a newly elected manager waits before it assigns tasks of this job, which existed
+    # before the election.
+    held_back: bool = False
     missing_files_reason: str = ""
     stalled: tuple[StalledMachine, ...] = ()  # These machines cannot get the job's files.
     # These workers have returned a task of this job, and get no other now; the values say why.

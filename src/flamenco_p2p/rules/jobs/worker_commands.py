@@ -29,7 +29,8 @@ from flamenco_p2p.rules.settings.variables import VariableTable
 
 # A video command gets the script of the overrides in this parameter.
 SCRIPT_PARAMETER: Final = "overrides"
-PROBE_PARAMETER: Final = "probeSamples"  # This sample count replaces that of the task's job.
+# A test frame that measures time for a deadline has its reduced sample count in this parameter.
+PROBE_PARAMETER: Final = "probeSamples"
 _CHOSEN_SCENE: Final = "bpy.context.window.scene = "
 
 VIDEO_COMMAND: Final = "frames-to-video"
@@ -77,7 +78,7 @@ def apply_overrides(
         parameters = command.get("parameters")
         if command.get("name") == "blender-render" and isinstance(parameters, dict):
             args = parameters.get("args")
-            # The samples are moved to the end of the overrides, as the last override wins.
+            # The task's own sample count goes to the end of the overrides, as the last one wins.
             if samples := parameters.get(PROBE_PARAMETER):
                 overrides = {k: v for k, v in overrides.items() if k != "samples"}
                 overrides["samples"] = samples

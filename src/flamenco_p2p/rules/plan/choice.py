@@ -18,8 +18,8 @@ class Wishes(NamedTuple):
 
     # Test frames go first, because the job can pause for approval only after them.
     tests: Sequence[Position] = ()
-    # These are the numbers of failed tasks while no task has succeeded; otherwise None. One of them
-    # must fail again before the farm blames the scene.
+    # These are the numbers of the failed tasks of a job in which no task has succeeded; None in any
+    # other job. One of them must fail again before the farm blames the scene.
     doubted: Collection[int] | None = None
 
 
@@ -32,7 +32,8 @@ def choose(runs: Runs, blender: BlenderId, wishes: Wishes, now_s: float) -> Choi
     own = runs.by_blender[blender]
     return (
         _test_frame(runs, own, wishes.tests)
-        or _first_of(own.reused, own.reused, own)  # The Blender need not render these tasks.
+        # Tasks that this Blender can copy, or finish from raw passes, come before ordinary renders.
+        or _first_of(own.reused, own.reused, own)
         or _proof_of_doubt(runs.pool, own, wishes.doubted)
         or _next_to_render(runs, own, own.last)
         or far_end_for(runs, blender, now_s)
@@ -62,8 +63,8 @@ def _test_frame(runs: Runs, own: Run, tests: Sequence[Position]) -> Choice | Non
 def _proof_of_doubt(pool: Tasks, own: Run, doubted: Collection[int] | None) -> Choice | None:
     """Return the task that best shows whether a job that has only failed so far is broken.
 
-    This is the first task if that has failed before. Otherwise it is the job's last task, because
-    early frames may fail for reasons of their own.
+    This is the first waiting task if that has failed before. Otherwise it is the job's last task,
+    because early frames may fail for reasons of their own.
     """
     if doubted is None or (choice := _first_of(pool, pool, own)) is None:
         return None
@@ -73,7 +74,7 @@ def _proof_of_doubt(pool: Tasks, own: Run, doubted: Collection[int] | None) -> C
 
 
 def _next_to_render(runs: Runs, own: Run, last: int) -> Choice | None:
-    """Return the first task among a Blender's own tasks and the job's unowned ones.
+    """Return the first task among those reserved for this Blender and those reserved for none.
 
     If going back to an earlier frame is costly, tasks after the task number `last` come first.
     """

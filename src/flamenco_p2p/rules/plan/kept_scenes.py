@@ -20,7 +20,7 @@ from flamenco_p2p.rules.frames.holds import JOB_TYPES, first_epoch
 def scene_order(job: Job, epochs: Iterable[int], blenders: int) -> SceneOrder | None:
     """Return the permission to keep the prepared scene between frames; None if there is none.
 
-    `epochs` are those of the assigned tasks: a frame that is rendered again gets a fresh scene.
+    `epochs` count the assigned tasks' requeues, as a frame that is rendered again gets a new scene.
     `blenders` is the number of Blenders that work on the job.
     """
     is_chosen = any(name.endswith("use_persistent_data") for name in job.spec.overrides)

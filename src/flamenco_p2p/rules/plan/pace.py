@@ -1,4 +1,7 @@
-"""Estimate how long one Blender takes for the tasks of one job, and for jumps between them."""
+"""Estimate how long one Blender takes for the tasks of one job, and for jumps between them.
+
+A Blender *jumps* when it leaves out frames, or goes back to an earlier frame.
+"""
 
 from __future__ import annotations
 
@@ -8,27 +11,29 @@ from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.job_reports import BlenderCosts
 
 NOTICEABLE_S: Final = 1.0
-"""No frame leaves its order or its Blender to gain fewer seconds than this."""
+"""A frame is only rendered out of order, or by another Blender, if that saves this many seconds."""
 
-_COSTLY_SHARE: Final = 0.03  # A jump is costly if it takes this share of a task's time.
+# Leaving out frames counts as costly if it takes at least this share of a task's time.
+_COSTLY_SHARE: Final = 0.03
 _NOISE_S: Final = 0.01
 
 
 class Pace(NamedTuple):
-    """The seconds that one Blender needs for a job's tasks, and for jumps between them.
+    """The seconds that one Blender needs for a job's tasks, and for rendering them out of order.
 
     The methods name tasks by their numbers, which ascend with their frames.
     """
 
     task_s: float
     reused_s: float = 0.0  # This is the time of a task that is copied, or finished from raw passes.
-    # Each skipped task costs this time, because a simulation must evaluate its frames.
+    # Each task that the Blender leaves out costs this time, as simulations must pass its frames.
     left_out_s: float = 0.0
-    restart_s: float = 0.0  # Every jump forward costs this time once.
-    back_s: float = 0.0  # Every jump back costs this time once.
+    restart_s: float = 0.0  # Leaving out tasks costs this time once, however many they are.
+    back_s: float = 0.0  # Going back to an earlier task costs this time once.
     opening_s: float = 0.0  # This is the time to open the .blend.
     starting_s: float = 0.0  # The first task takes this much longer than later ones.
-    # The whole time of the first task is used to compare machines, and until `task_s` is known.
+    # This is the whole time of the Blender's first task. It serves to compare machines, and stands
+    # in for `task_s` until that is known.
     first_task_s: float = 0.0
 
     def seconds_to(self, task: int, last: int) -> float:
@@ -67,7 +72,7 @@ class Pace(NamedTuple):
         return self._replace(task_s=task_s) if task_s else None
 
     def are_turns_costly(self, blenders: int) -> bool:
-        """Return whether Blenders that take turns lose time, as each skips the others' tasks."""
+        """Return whether Blenders lose time if they alternate tasks, each skipping the others'."""
         jump_s = self.restart_s + max(1, blenders - 1) * self.left_out_s
         return jump_s >= max(_NOISE_S, _COSTLY_SHARE * self.task_s)
 

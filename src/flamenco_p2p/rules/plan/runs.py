@@ -1,7 +1,8 @@
 """Keep the waiting tasks of a job, sorted by which Blender should get them.
 
 The tasks that cost one Blender less than the others are its *run*. All other tasks are the *pool*.
-Holds, raw passes and frames in a row differ only in why a task costs less.
+A task costs less if that Blender can copy its picture, has its raw passes, or has rendered the
+frame before it. The plan treats these cases alike.
 """
 
 from __future__ import annotations
@@ -38,9 +39,11 @@ class Reason(Enum):
     HOLD = auto()  # The Blender has rendered the picture that the task only copies.
     # The Blender's machine has the raw passes from which the frame can be finished.
     RAW_PASSES = auto()
-    # The task checks a picture that this Blender has made; another device would differ in noise.
+    # The task renders a reused picture again to check it, and this Blender has made that picture.
+    # Another device would give other noise.
     CHECK = auto()
-    ROW = auto()  # The task follows the Blender's last task, so no frame must be skipped.
+    # The task directly follows the Blender's last task, so the Blender need not leave out frames.
+    ROW = auto()
 
 
 class Tasks:
@@ -179,7 +182,7 @@ class Runs:
         self.by_blender: dict[BlenderId, Run] = {}
         self.are_turns_costly = False
         self._newest_pace = UNKNOWN_PACE
-        # A task keeps its owner even while the task is not waiting.
+        # This maps task numbers to the Blenders that should get them, also for tasks not waiting.
         self._owners: dict[int, _Owner] = {}
         self._given_to: dict[int, Run] = {}
 
@@ -271,7 +274,7 @@ class Runs:
     def own(
         self, blender: BlenderId, reason: Reason, tasks: Collection[Position], now_s: float
     ) -> list[Position]:
-        """Make a Blender the owner of the given tasks, except those that have an owner already.
+        """Reserve tasks for a Blender, as their *owner*, except those that have an owner already.
 
         Returns the newly owned tasks that are waiting now.
         """
@@ -282,7 +285,7 @@ class Runs:
         return waiting
 
     def keep(self, blender: BlenderId, tasks: Collection[Position], now_s: float) -> None:
-        """Reserve a batch's unfinished tasks for its Blender, if going back to them is costly."""
+        """Reserve the tasks left over from a Blender's batch for it, if going back is costly."""
         if self.is_going_back_costly(self._run_of(blender, now_s)):
             self.own(blender, Reason.ROW, tasks, now_s)
 
@@ -308,7 +311,7 @@ class Runs:
     # --- Blenders come and go
 
     def meet(self, blender: BlenderId, now_s: float, barred: Collection[int]) -> None:
-        """Bring the runs up to date when a Blender asks for work.
+        """Update which tasks are reserved for whom, when a Blender asks for work.
 
         `barred` are the numbers of the tasks that this Blender must not get.
         """
@@ -357,7 +360,7 @@ class Runs:
         at_work: Mapping[BlenderId, Set[int]],
         can_work: Callable[[WorkerId], bool],
     ) -> None:
-        """Note which tasks the Blenders have now; release the runs of Blenders that have left."""
+        """Note which tasks the Blenders have now; free the reserved tasks of absent Blenders."""
         for blender, run in self.by_blender.items():
             for no in run.given.keys() - at_work.get(blender, ()):
                 self.end_attempt(no)
