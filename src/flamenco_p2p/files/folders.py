@@ -30,8 +30,8 @@ _LASTING_FOLDERS: Final = ("hooks", "job-files", "logs", RAW_PASSES, "work", "wo
 _PRIVATE_FOLDERS: Final = (*_LASTING_FOLDERS, "attic", "incoming", "snapshots", "submitting")
 """The subfolders of the data folder that other users must not read.
 
-The remaining ones hold programs or the shared storage, or people have made them, such as for
-frames.
+The other subfolders stay readable. They hold programs or the shared storage, or people have created
+them, for example as an output folder.
 """
 
 
@@ -39,8 +39,8 @@ frames.
 async def temporary_folder(parent: Path | None = None) -> AsyncIterator[Path]:
     """Yield a new, empty folder, and delete it at the end, without blocking the event loop.
 
-    `parent` is a folder of the node in which to create it. The new folder is then marked as the
-    program's, so that the node can delete it even after this process was killed.
+    `parent` is a folder of the node in which to create it. The new folder then gets a marker file,
+    which lets the node recognize and delete it even after this process was killed.
     """
 
     def create() -> Path:
@@ -48,7 +48,8 @@ async def temporary_folder(parent: Path | None = None) -> AsyncIterator[Path]:
             parent.mkdir(mode=PRIVATE_FOLDER_MODE, parents=True, exist_ok=True)
         folder = Path(mkdtemp(prefix="flamenco-p2p-", dir=parent))
         if parent is not None:
-            with suppress(OSError):  # Without the mark, the folder is still deleted at the end.
+            # The marker file is needed only if this process is killed before it deletes the folder.
+            with suppress(OSError):
                 mark_folder(folder, beside=True)
         return folder
 
@@ -216,6 +217,8 @@ else:
     def _restrict_access(folder: Path) -> None:
         for entry in folder.iterdir():
             with _warn_on_error(entry):
-                mode = entry.lstat().st_mode  # others may need the file to which a link leads
+                # Symbolic links are left alone, as other users may need the files to which they
+                # lead.
+                mode = entry.lstat().st_mode
                 if mode & 0o077 and not stat.S_ISLNK(mode) and not _is_public(entry):
                     entry.chmod(stat.S_IMODE(mode) & ~0o077)

@@ -44,7 +44,8 @@ IMAGE_FORMATS: Final = (
 For other formats it may start programs, such as Ghostscript for EPS.
 """
 
-# DPX and Cineon files state their own size. This has its offset and byte order by magic number.
+# DPX and Cineon files state their own size in their header. This maps each magic number to the
+# offset and the `struct` format of that field.
 _SIZES: Final = {
     b"SDPX": (16, ">I"),
     b"XPDS": (16, "<I"),
@@ -225,7 +226,8 @@ def name_artists_file(
     for path in {*map(disk.real_path, saved)}:
         if not (path.is_relative_to(folder) and path.is_file()):
             continue
-        # The temporary file is beside the folder, because inside it would count as a result.
+        # The temporary file lies beside the folder of outputs, as every file inside counts as a
+        # result of the task.
         part = folder.with_name(f"{uuid4()}.part")
         try:
             if _copy(path, part, change):
@@ -241,7 +243,8 @@ def _changed(opened: Path, artists: bytes, key: bytes, text: bytes) -> list[tupl
     if key == b"File" and Path(text.decode(errors="replace")) == opened:
         return [(key, artists)]
     first, _, note = text.partition(b"\n")
-    # `scene_settings` has put the artist's path into the stamp's note. Move it to its usual key.
+    # `scene_settings` has put the path of the artist's .blend into the metadata field "Note". It is
+    # moved to the field "File", where Blender usually writes it.
     if key == b"Note" and first.removeprefix(_LABEL) == artists:
         return [(b"File", artists), *([(key, note)] if note else [])]
     return [(key, text)]

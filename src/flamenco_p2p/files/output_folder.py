@@ -2,9 +2,9 @@
 
 Each file is written under a temporary name, checked and flushed. Then the writer
 (`in_blender/results`) puts it in place, so this module only chooses its name. A result may take its
-name from a file of the same job, from a file that a submission has released, or from a retouch of
-either. Otherwise it gets another name beside the existing file. Nothing is written outside the
-folder, nor below the mount point of a disk that is gone.
+name from a file of the same job, from a file that the job's submission has allowed it to replace,
+or from a person's retouch of either. Otherwise it gets another name beside the existing file.
+Nothing is written outside the folder, nor below the mount point of a disk that is gone.
 
 Everything here blocks, so call it through `drives.run`.
 """
@@ -120,14 +120,17 @@ class ContentRecords(Ledger, Protocol):
     """What this node knows of the contents of files."""
 
     def picture_under(self, digest: str) -> str | None:
-        """Return which of the farm's pictures the retouch with this digest has replaced.
+        """Return which rendered picture a person has replaced by the retouch with this digest.
 
         Only retouches that a job has kept as its results are recorded. Returns "" if the picture is
         unknown, and None if the file is no such retouch.
         """
 
     def content_at(self, folder: Path, path: str, version: Version) -> Blob | None:
-        """Return what this node has written to a path, if the file is still in this state."""
+        """Return what this node has written to a path, if the file is unchanged since then.
+
+        `version` is the file's present state on disk, by which a change is noticed.
+        """
 
 
 class DeliveryRecords(Protocol):
@@ -175,7 +178,7 @@ class DeliveredFile(NamedTuple):
 
 
 class _ReplaceableFiles(NamedTuple):
-    """Describes the files that a result may replace although the records do not list them.
+    """Describes the files that a result may replace although no delivery of them is recorded.
 
     The fields are the parameters `earlier` and `overwrites_until_ms` of `deliver_file`.
     """
@@ -266,7 +269,8 @@ def _deliver_as(
         if existing is _Existing.THEIRS and own and _stands_for_result(target, records.contents):
             existing = _Existing.OURS
         if existing is _Existing.THEIRS and rights and not records.is_of_others(folder, place):
-            # The records lack later deliveries if they were restored from a backup.
+            # A file that looks like somebody else's may be this job's after all: delivery records
+            # that were restored from a backup lack the later deliveries.
             is_older = not number and _is_older(version, rights.until_ms)
             if is_older or _is_result(target, source, blob, rights.earlier):
                 existing = _Existing.OURS
@@ -285,7 +289,9 @@ def _deliver_as(
             require_mounted(folder, disk)
         except DiskNotMounted:
             if existing is not _Existing.THIS:
-                target.unlink()  # The file lies below the empty mount point, where nobody looks.
+                # The new file is on the wrong disk, below the empty mount point, where nobody would
+                # find it.
+                target.unlink()
             raise
         target.lstat()  # This raises if the disk was gone for a moment, and the file with it.
         records.end_delivery(folder, place, blob, written)
@@ -330,7 +336,7 @@ def find_lost_folder(
                 # Check the folder again: another delivery may have created and used it meanwhile.
                 if records.is_used(folder, start) and _is_missing(folder / parent):
                     return folder / parent
-                break  # A missing folder has no subfolders to check.
+                break
     return None
 
 
@@ -396,8 +402,8 @@ def content_of(folder: Path, path: str, records: ContentRecords) -> Blob:
 def known_content(folder: Path, path: str, records: ContentRecords) -> Blob | None:
     """Return the recorded content of a file that is unchanged since this node wrote it, or None.
 
-    The file is not read. It must have the farm's mark in its modification time, because a disk that
-    loses the mark may have times that are too coarse to show a change.
+    The file is not read. Its modification time must contain the checksum with which the farm marks
+    its results: a disk that loses this mark may have times that are too coarse to show a change.
     """
     version = _version(folder / path)
     is_marked = version is not None and has_output_mark(str(folder / path))
@@ -522,10 +528,11 @@ def _copy(source: int, target: int, path: str, blob: Blob) -> None:
 
 
 def folder_of_frames(results: Iterable[str], output: str, expected: str, platform: str) -> str:
-    """Return the folder that really has a job's frames, since scripts may not use `expected`.
+    """Return the folder that really has a job's frames, as a script may save them elsewhere.
 
-    `results` are the paths of the job's files below `output`. Preview videos and small test frames
-    are ignored, because scripts do not move them.
+    `expected` is the folder that the job has planned. `results` are the paths of the job's files
+    below `output`. Preview videos and small test frames are ignored, because scripts do not move
+    them.
     """
     names = {one.rpartition("/")[0]: one for one in results if not one.endswith(".mp4")}
     folders = {Path(output, delivered_path(one, platform)).parent for one in names.values()}

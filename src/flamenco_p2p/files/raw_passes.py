@@ -1,7 +1,8 @@
 """The folder in which this machine's Blenders keep raw passes. Everything here blocks.
 
-The folder is only a cache, so its files may vanish at any moment. A frame without its passes is
-rendered as usual.
+Raw passes are a render engine's lossless result, from which a frame can be composited again without
+rendering. The folder is only a cache, so its files may vanish at any moment. A frame without its
+passes is rendered as usual.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ class RawPassFolder:
         self._sizes: dict[str, int] = {}
 
     def size_bytes(self) -> int:
-        """Return the size of all passes. Only new files are looked at."""
+        """Return the size of all stored passes; only new files' sizes are read from disk."""
         try:
             names = [name for name in os.listdir(self.path) if name.endswith(SUFFIX)]  # noqa: PTH208 -- there may be thousands
         except OSError:

@@ -1,4 +1,4 @@
-"""Sends members what changes too often to be replicated: progress, last sightings and log lines.
+"""Sends members what changes too often to be replicated, such as progress and new log lines.
 
 The manager sends its changes to all members in one bounded message, twice a second while tasks run
 and otherwise once a second. No decision depends on them. In case a message was lost, everything
@@ -93,7 +93,7 @@ class EphemeralState(ManagerPart):
         | events.ThumbnailStored
         | events.StallsReported,
     ) -> None:
-        """Collect events that are not replicated."""
+        """Collect log lines and other unreplicated events for the next message to the members."""
         match event:
             case events.TaskLogged(text=text):
                 size = LINE_BYTES + 4 * len(text)
@@ -111,7 +111,8 @@ class EphemeralState(ManagerPart):
 
     def next_message(self) -> bytes | None:
         before, self._online = self._online, {one.id for one in self._nodes() if one.online}
-        # A node has come online, so everything is sent again in a few rounds, when it has joined.
+        # A node that has come online needs a moment to join. So the next message with the full
+        # state is brought forward, to follow within a few messages.
         if self._online - before:
             self._round = max(
                 self._round % FULL_MESSAGE_EVERY, FULL_MESSAGE_EVERY - JOINS_IN_ROUNDS
@@ -218,11 +219,11 @@ class EphemeralState(ManagerPart):
         leases = self._claims.leases_of(progress.worker)
         lease = next((one for one in leases if one.attempt == progress.attempt), None)
         if lease is None:
-            return []  # On this node, the lease has already ended or has not begun yet.
+            return []  # On this node, the reported attempt has already ended or has not begun yet.
         lease.last_report_ms, lease.activity = progress.touched_ms, progress.activity
         steps = min(max(0, progress.steps_done), lease.steps_total)
-        # The manager's run time counts, as this node may have learned of the task long after it
-        # began.
+        # The task's start is derived from the run time that the manager reports, as this node may
+        # have learned of the task long after it began.
         is_timed = progress.ran_ms is not None and lease.suspended_ms is None
         started_ms = clock.now_ms() - (progress.ran_ms or 0) if is_timed else lease.started_ms
         if is_older := started_ms < lease.started_ms - START_RESOLUTION_MS:

@@ -1,7 +1,8 @@
 """Runs the manager's periodic checks, which also repair what a missed event has left behind.
 
 The checks run one after the other on one timer, as an idle node's wake-ups cost more than its
-checks. If a check hangs, the next round begins without it.
+checks. One pass through them is a *round*, and takes place every second. If a check hangs, the next
+round begins without it.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ REQUEST_RETENTION_MS: Final = 24 * 60 * 60 * 1000
 class Check:
     """A piece of periodic work. `run` is called with the present time in milliseconds.
 
-    It runs in each round, or at most every `every_s` seconds. It also waits for `rest` times the
+    It runs once a second, or at most every `every_s` seconds. It also waits for `rest` times the
     duration of its last run, so that a slow check cannot occupy the node.
     """
 
@@ -83,7 +84,10 @@ class Housekeeping(ManagerPart):
                 await overdue.wait()
 
     async def _run_rounds(self, overdue: asyncio.Event) -> None:
-        """Run rounds of checks until one takes too long; `overdue` then starts a new task."""
+        """Run the checks once a second, until one of them takes too long.
+
+        `overdue` is set then, so that the caller goes on with the checks in a new asyncio task.
+        """
         while not overdue.is_set():
             self.handle_clock_jump(now_ms := clock.now_ms())
             timer = asyncio.get_running_loop().call_later(ROUND_INTERVAL_S, overdue.set)
@@ -103,7 +107,7 @@ class Housekeeping(ManagerPart):
         self._last_round_ms = now_ms
 
     async def run_once(self, now_ms: int) -> None:
-        """Run the checks that are due, until a later round or term begins."""
+        """Run the checks that are due; stop if a newer call or a change of manager comes first."""
         self._rounds = this_round = self._rounds + 1
         for check in self._checks:
             if self._rounds == this_round:

@@ -1,7 +1,7 @@
-"""Workers, leases and unfinished jobs in memory, so that a node knows them without database reads.
+"""Keeps workers, running attempts and unfinished jobs in memory, to save database reads.
 
-Loaded at the start and updated by events. It also holds the ephemeral state, which is never
-replicated: when a worker was last seen, and how far its task is.
+The state is loaded at the start and updated by events. It also holds the ephemeral state, which is
+never replicated: when a worker was last seen, and how far its task is.
 """
 
 from __future__ import annotations
@@ -103,7 +103,8 @@ class LiveState:
         self.awaited_transfers: Mapping[JobId, AwaitedTransfers] = {}
         # These jobs have lately stopped waiting for transfers.
         self.past_transfers = deque[JobId](maxlen=MAX_PAST_TRANSFERS)
-        # This holds the measured gains of faster settings by `scene_key`, the oldest first.
+        # This holds how much time a faster render setting was measured to save in a scene. The keys
+        # come from `scene_key`, and the oldest entry is first.
         self.gains: dict[str, float] = {}
         # This counts the jobs by their state, as if no worker were at work on them.
         self._states = Counter[JobState]()
@@ -117,7 +118,7 @@ class LiveState:
         self._left_early = deque[tuple[JobId, int]](maxlen=MAX_LEFT_EARLY)
 
     async def load(self, now_ms: int) -> None:
-        """Load the present state. No events may arrive meanwhile."""
+        """Load workers, jobs and attempts from the database. No events may arrive meanwhile."""
         self.claims.reset()
         self._steps.clear()
         self._last_task.clear()
@@ -142,10 +143,7 @@ class LiveState:
     # --- queries
 
     def worker(self, worker_id: WorkerId) -> Worker:
-        """Return a worker.
-
-        Raises `NotAllowed` for an unknown worker, so that it registers again.
-        """
+        """Return a worker; raise `NotAllowed` if it is unknown, so that it registers again."""
         if (worker := self.workers.get(worker_id)) is None:
             raise NotAllowed(
                 "The farm does not know this worker.",
@@ -380,7 +378,7 @@ class LiveState:
         return is_new
 
     def add_gains(self, gains: Mapping[str, float]) -> list[events.Event]:
-        """Note the measured gains of faster settings; return events for the affected jobs."""
+        """Note how much time faster render settings save; return events for the affected jobs."""
         new = {scene: gain for scene, gain in gains.items() if self.gains.get(scene) != gain}
         if not new:
             return []
@@ -458,7 +456,8 @@ class LiveState:
                 self._remove_job(job_id)
             case events.LevelRaised(level=level):
                 self.versions.follow_level(level)
-            # A changed setting may have ended the pause of the whole farm.
+            # Waiting workers are also woken by a changed setting, which may have ended the pause of
+            # the whole farm.
             case events.TasksReady() | events.SettingsChanged():
                 self._wake_ups.wake(WORK_AVAILABLE)
 
@@ -475,7 +474,8 @@ class LiveState:
             if 0 < event.started_ms < lease.started_ms:
                 lease.unseen_ms = lease.started_ms - event.started_ms
                 lease.started_ms = event.started_ms
-            # A task that a merge gives back to its worker may already be suspended there.
+            # When the parts of a split farm merge, a worker may get back a task that it has already
+            # suspended.
             if event.task in self.availability_of(event.worker).held:
                 lease.suspended_ms = clock.now_ms()
             if (last := self._last_task.pop(event.worker, None)) and last[0] != event.task.job:
@@ -599,8 +599,8 @@ class Waiter:
     async def wait(self, seconds: float) -> bool:
         """Wait for a wake-up; return True if one came, and False after `seconds`.
 
-        Returns False at once when the node stops, and raises `NotManager` when the manager's term
-        has ended. It can be called repeatedly.
+        Returns False at once when the node stops, and raises `NotManager` when the node has stopped
+        being the manager. It can be called repeatedly.
         """
         if not self._wake_ups.is_shut_down and not self._wake_ups.is_suspended:
             if not await clock.wait_for(self._event, seconds):

@@ -26,7 +26,8 @@ MAX_LINKS: Final = 1000
 _LINK_KEY_BYTES: Final = 16
 
 GONE_AFTER_S: Final = 30.0
-# A new manager waits this long for applicants, which may first try the former manager's machine.
+# A new manager gives machines this long to repeat their requests to join, as they may first try the
+# former manager's machine.
 ASK_AGAIN_S: Final = 8.0
 MAX_WAITING: Final = 500
 MAX_WAITING_PER_ADDRESS: Final = 16
@@ -34,22 +35,26 @@ MAX_CODES: Final = 10
 MAX_WRONG_CODES: Final = 20
 
 ProofsOf = Callable[[str], rules.CodeProofs]
-"""Computes the proofs of knowing a code, for the connection of the present request. This blocks."""
+"""Computes the proofs that a newcomer and the farm know an invitation code or a link's key.
+
+The proofs are valid only for the connection of the present request. This blocks.
+"""
 
 ABSENT_ROUNDS: Final = 60
-"""A temporary node loses its key after it was absent for this many rounds of a second each.
+"""A temporary node loses its admission after it was absent at this many checks, one a second.
 
 A node needs some seconds to connect after its admission, or to reach a new manager.
 """
 
 
 class AccessChanges(ManagerPart):
-    """Changes who has access. All requests are idempotent."""
+    """Changes which machines and links have access to a locked farm. Requests are idempotent."""
 
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
         self._locking = asyncio.Lock()
-        # This counts, by its key, for how many rounds each temporary node has been absent.
+        # This counts at how many checks in a row each temporary node was absent, by the node's
+        # public key.
         self._absent: dict[bytes, int] = {}
 
     async def access(self) -> Access:
@@ -103,9 +108,9 @@ class AccessChanges(ManagerPart):
             await self._change(values, "locked")
 
     async def unlock(self, locks: Collection[str], key: bytes) -> None:
-        """Unlock the farm by ending these locks.
+        """Unlock the farm by ending the locks with these ids.
 
-        `key` names the machine on which that was requested.
+        `key` is the public key of the machine on which that was requested.
         """
         if locks:
             await self._change(rules.unlocking(locks, key), "unlocked")
@@ -157,9 +162,10 @@ class AccessChanges(ManagerPart):
             await self._change(rules.using(access.locks, link, clock.now_ms()))
 
     async def expire_temporary_keys(self) -> None:
-        """Withdraw the keys of temporary nodes that have been gone for a while. Call each round.
+        """Withdraw the admission of temporary nodes that have been gone for a while.
 
-        A node that is only silent keeps its key for as long as its worker is listed.
+        Call this once a second. A node that is only silent stays admitted for as long as its worker
+        is listed.
         """
         access = self._settings.access
         temporary = {key: one.node for key, one in access.machines.items() if one.temporary}
@@ -204,7 +210,7 @@ class Applicant(Struct, kw_only=True):
 class Code(Struct, kw_only=True):
     until_s: float
     outside: bool  # True if the code is for a machine outside the farm's network.
-    wrong: int = 0  # This counts the wrong guesses since the code was made.
+    wrong: int = 0  # This counts the wrong codes that anybody has tried since this code was made.
     # The machine with this key has used the code, and may send it again if the answer was lost.
     used_by: bytes | None = None
 
@@ -216,7 +222,7 @@ class WaitingRoom:
     """
 
     def __init__(self, *, takes_over: bool = False) -> None:
-        """Start empty. `takes_over` says that a former manager may have had applicants."""
+        """`takes_over` says that machines may have asked a former manager to let them join."""
         self._applicants: dict[str, Applicant] = {}
         self._codes: dict[str, Code] = {}
         # Proofs are checked one at a time, so that strangers can occupy one core at most.
@@ -270,7 +276,7 @@ class WaitingRoom:
     def new_code(self, *, outside: bool) -> str:
         """Return a new invitation code.
 
-        If there are too many codes, a used or else the oldest one ends.
+        If there are too many codes, a used code becomes invalid, or else the oldest code.
         """
         code = rules.format_code(secrets.token_bytes(rules.CODE_BYTES))
         self._codes[code] = Code(until_s=clock.steady_s() + rules.CODE_VALID_S, outside=outside)

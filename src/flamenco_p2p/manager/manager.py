@@ -1,7 +1,8 @@
 """Puts the manager's parts together, and starts and stops managing.
 
 `Management` lasts as long as its node, and follows the farm, so that any node can take over at
-once. All other memory is in a `Manager`, which lasts for one term.
+once. All other state is in a `Manager`, which lasts for one *term*: until this node begins or
+ceases to manage.
 """
 
 from __future__ import annotations
@@ -94,7 +95,7 @@ class _Listener(Protocol):
 
 @dataclass(eq=False, kw_only=True)
 class Management:
-    """Follows the farm on every node, and holds the `manager` of the present term.
+    """Follows the farm on every node, and replaces `manager` when the node's role changes.
 
     It implements `ManagerRole`. `publish` sends a message of ephemeral state to the members, which
     pass it to `receive`. `nodes` returns the members, and whether they are up. `cards_of` returns a
@@ -133,7 +134,8 @@ class Management:
         self.transfer_watch = TransferWatch(context)
         self.housekeeping = Housekeeping(context)
         self._check_copies = CheckCopies(context)
-        # This timer releases the jobs that a new manager holds back.
+        # A new manager gives out no tasks of existing jobs while unreachable nodes may still work
+        # on them. This timer ends that wait.
         self._inherited: asyncio.TimerHandle | None = None
         self._term_begun = asyncio.Event()
         self._begin_term(is_elected=False)
@@ -198,14 +200,15 @@ class Management:
             duty.start_managing()
         self._begin_term(is_elected=True)
         self.manager.take_over()
-        self.release_inherited_jobs()  # This cancels the timer of an earlier term.
+        # This cancels a timer that is left from an earlier time as the manager.
+        self.release_inherited_jobs()
         if inherited_wait_s:
             self.manager.ready_tasks.held_back = frozenset(self.live_state.jobs)
             loop = asyncio.get_running_loop()
             self._inherited = loop.call_later(inherited_wait_s, self.release_inherited_jobs)
 
     def release_inherited_jobs(self) -> None:
-        """Stop holding back the jobs from before this term, as no other node works on them."""
+        """Give out tasks of the former manager's jobs again, as no unreachable node has any."""
         if self._inherited is not None:
             self._inherited.cancel()
             self.manager.ready_tasks.held_back = frozenset()
@@ -217,29 +220,33 @@ class Management:
         self._begin_term(is_elected=False)
 
     def _begin_term(self, *, is_elected: bool) -> None:
-        """Replace the manager. Requests that wait for the former manager end with `NotManager`."""
+        """Replace all parts of the manager, as this node begins or ceases to manage.
+
+        Requests that wait in the former parts end with `NotManager`.
+        """
         self.wake_ups.suspend()
         if is_elected:
             self.wake_ups.resume()
         self.manager = manager = Manager(self, is_elected=is_elected)
         self.housekeeping.begin_term([*manager.checks(), Check(self._check_copies.delete_unneeded)])
-        # Claims outlast the term, as workers still have them. They end by events or by their
-        # timers.
+        # The table of which worker has which tasks outlasts a change of manager, as the workers go
+        # on with those tasks. Its entries end by events or by their timers.
         claims = self.live_state.claims
         claims.put_back, claims.extra_changed = manager.ready_tasks.put_back, self._use.show_extra
-        # Second attempts and comparisons end, as only the former manager could use their results.
+        # Second attempts and tests of faster settings end, as only the former manager could use
+        # their results.
         for extra in list(claims.extras.values()):
             claims.end(extra)
         self._term_begun.set()
 
 
 class Manager:
-    """All parts of the manager for one term.
+    """All parts of the manager, which last until this node begins or ceases to manage.
 
     While another node is elected, they only answer questions.
 
     Do not keep this object, but ask `Management` for it each time. `events` is the parts' own event
-    bus, and `work` lists the coroutines that run until the term ends.
+    bus, and `work` lists the coroutines that run for as long as this object lasts.
     """
 
     def __init__(self, node: Management, *, is_elected: bool) -> None:
@@ -364,8 +371,8 @@ class Manager:
             Check(lambda _: self.machine_waker.check(clock.steady_s()), every_s=5),
             Check(lambda _: self.job_removal.check()),
             Check(self.job_removal.release_checkouts),
-            # These checks are rare, as they may read all undelivered results, which are many while
-            # the artists are away.
+            # The following checks run rarely, as they may read all undelivered results, which are
+            # many while the artists are away.
             Check(lambda _: self.output_tracking.check(clock.steady_s()), every_s=5, rest=10),
             Check(lambda _: self.machines.check(), every_s=15),
             transfers,

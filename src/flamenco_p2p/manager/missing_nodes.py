@@ -1,4 +1,4 @@
-"""Explains missing nodes: whether this machine has no network, and which results wait for them.
+"""Tells people whether this machine has no network, and which results wait for missing nodes.
 
 It also says whether this machine can be disconnected while its own jobs are unfinished.
 """
@@ -43,7 +43,7 @@ class MissingNodes:
     _live_state: LiveState
     _host: str  # This node listens on this address.
     problem: str = ""  # This has a line for each node that cannot download its results.
-    # This has a note for each missing node whose results wait for delivery.
+    # This has a note for each missing node that still has to receive results.
     absences: tuple[str, ...] = ()
     unplugging: Unplugging = field(default_factory=Unplugging)
     # These jobs from this machine were rendering at the last check.
@@ -57,7 +57,7 @@ class MissingNodes:
         await repeat(self._check, CHECK_INTERVAL_S, "checking for missing nodes", self._wake)
 
     def on_event(self, event: JobChanged) -> None:
-        """Check at once when this machine's job ends, to update the advice on unplugging."""
+        """Check at once when this machine's job ends, to tell if the machine can be unplugged."""
         if event.job.id in self._rendering and not is_schedulable(event.job):
             self._wake.set()
 

@@ -197,7 +197,7 @@ class StateSync(ManagerPart):
         return FollowedJob(id=format_id(job), cells=self._with_steps(job, cells))
 
     def _with_steps(self, job: JobId, cells: list[TaskCell]) -> list[TaskCell]:
-        """Return task summaries with the steps that workers have done so far."""
+        """Return task summaries in which running tasks have their latest progress."""
         leases = self._claims.leases.values()
         steps = {lease.task.no: lease.steps_done for lease in leases if lease.task.job == job}
         return [
@@ -252,14 +252,14 @@ class ChangeSet:
         self.renumbered: set[JobId] = set()
         self.transfers: set[JobId] = set()  # The transfers that these jobs wait for have changed.
         self.removed: set[JobId | WorkerId] = set()
-        self.sets: set[str] = set()  # These sets have lost a job.
+        self.sets: set[str] = set()  # These sets of jobs have lost one of their jobs.
         self.rendered: set[JobId] = set()
         self.tasks: set[int] = set()
         self.logged: set[int] = set()
         self.newest_thumbnails: dict[JobId, events.ThumbnailStored] = {}
         self.thumbnails: list[events.ThumbnailStored] = []
         self.tasks_reset = False
-        self.has_new_status = False  # True if some worker's status has changed.
+        self.has_new_status = False
         self.merged = False
         self.tags = False
         self.settings = False

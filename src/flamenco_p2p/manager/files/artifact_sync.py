@@ -31,8 +31,8 @@ from flamenco_p2p.wire.files import artifacts as wire
 log = logging.getLogger(__name__)
 
 COLLECT_INTERVAL_S: Final = 5.0
-# After a merge, rows and frames that were being rendered may arrive this much later than
-# thumbnails.
+# When the parts of a split farm merge, thumbnails may arrive first. The tasks' rows, and frames
+# that were still being rendered, may follow this much later.
 MERGE_S: Final = 120.0
 SWEEP_INTERVAL_S: Final = 600.0
 QUERY_TIMEOUT_S: Final = 2.0
@@ -44,7 +44,8 @@ MAX_IDLE_S: Final = 5.0
 COMPARE_RETRY_S: Final = 30.0
 MAX_PENDING: Final = 100_000
 MAX_PENDING_WHILE_COMPARING: Final = 5_000
-# After this many requests with new data, a comparison of all files gets its turn.
+# After this many requests that send new data to the replica, the check for older data that the
+# replica lacks gets its turn.
 MAX_REQUESTS_IN_A_ROW: Final = 50
 
 
@@ -60,7 +61,7 @@ class ArtifactSync:
     removed: Callable[[Sequence[JobId]], Awaitable[Sequence[JobId]]]
     # This returns the worker whose result counts for each task number of a job.
     renderers: Callable[[JobId], Awaitable[Mapping[int, WorkerId]]]
-    # This returns a time of the hybrid clock that is later than all earlier decisions.
+    # This returns a timestamp that is later than those of all earlier decisions of the farm.
     stamp: Callable[[], int]
 
     def __post_init__(self) -> None:
@@ -74,7 +75,7 @@ class ArtifactSync:
             source.listen(self.replicator.enqueue)
 
     def start_managing(self) -> None:
-        """Begin new files for logs and thumbnails, and replicate all files from now on."""
+        """Begin new files for logs and thumbnails, and keep second copies of all such files."""
         period = wire.manager_period_name(self.stamp(), self.node)
         self.logs.start_new_parts(period)
         self.thumbnails.start_new_parts(period)
@@ -82,7 +83,7 @@ class ArtifactSync:
         self.replicator.start_managing()
 
     def stop_managing(self) -> None:
-        """Stop replicating all files; only send the new manager what this node still writes."""
+        """Stop keeping second copies; what this node still writes goes to the new manager."""
         self.replicator.is_managing = False
 
     async def run(self) -> None:
@@ -233,7 +234,7 @@ class ArtifactSync:
     # --- cleaning up
 
     async def sweep(self) -> None:
-        """Delete the files of deleted jobs, and old thumbnails that exceed the budget."""
+        """Delete the logs and pictures of deleted jobs, and old thumbnails that lack room."""
         for job in await self.removed(await self.parts.jobs()):
             await self.logs.delete_job(job)
         await self.thumbnails.enforce_budget()
@@ -281,7 +282,7 @@ class ArtifactReplicator:
     is_managing: bool = False
 
     def start_managing(self) -> None:
-        """Choose a replica and bring it up to date."""
+        """Begin to copy all logs and pictures to another member, which is chosen anew."""
         self._replica = None
         self.is_managing = True
         self._wake.set()
@@ -309,7 +310,7 @@ class ArtifactReplicator:
                 log.exception("replicating logs and pictures failed")
 
     async def replicate(self) -> None:
-        """Bring the replica up to date. Raises `FarmError` if it cannot be reached."""
+        """Send the other member the data that its copies lack. Raises `FarmError` if it fails."""
         if not (self._pending or self.is_managing) or (replica := self.choose_replica()) is None:
             return
         await self._send_pending(replica)

@@ -1,4 +1,7 @@
-"""Cleans up the copies of pictures that the check of kept frames has put into a shared folder."""
+"""Deletes temporary copies of pictures from shared folders.
+
+The copies are made to check the frames that a job takes over from an earlier version of its shot.
+"""
 
 from __future__ import annotations
 
@@ -22,9 +25,10 @@ log = logging.getLogger(__name__)
 
 @dataclass(eq=False)
 class CheckCopies(ManagerPart):
-    """Deletes a job's copies for the check of kept frames, once the job no longer needs them.
+    """Deletes the copied pictures with which a job's reused frames were checked.
 
-    Every node tries this, since the manager may not see the shared folder.
+    That happens once the job is completed or permanently deleted. Every node tries it, since the
+    manager may not see the shared folder.
     """
 
     _unneeded: set[Path] = field(default_factory=set)
@@ -32,7 +36,8 @@ class CheckCopies(ManagerPart):
     def on_event(self, event: JobChanged) -> None:
         """Note the folder of copies that a finished job no longer needs.
 
-        A canceled job keeps its copies, as it is checked if somebody requeues it.
+        A canceled job keeps its copied pictures, as its reused frames are still checked against
+        them if somebody requeues the job.
         """
         job = event.job
         is_over = job.status is JobStatus.COMPLETED or job.delete_requested_ms

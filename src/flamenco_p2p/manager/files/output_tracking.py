@@ -36,7 +36,8 @@ class OutputTracking(ManagerPart):
         gone: dict[JobId, list[FileLocation]] = {}
         changes = []
         for location in held:
-            # Such a report is not stored; the node repeats it until the results are back.
+            # A report that delivered results are gone is not stored, as the node repeats it until
+            # the results are back.
             if await self._is_gone_after_delivery(node, location):
                 gone.setdefault(location.job, []).append(location)
             else:
@@ -86,8 +87,8 @@ class OutputTracking(ManagerPart):
         if found is None or (found[0].state, found[0].epoch) != (TaskState.DONE, gone.epoch):
             return False
         holders = await self._files.locations(gone.job, gone.task)
-        # `_availability` is not asked, as it learns of a lost connection later than the reporting
-        # node.
+        # Which nodes are off is read from their connections. `_availability` would learn of a lost
+        # connection later than the node that has reported the results as gone.
         off = holders.keys() - {node.id for node in self._nodes() if node.responds}
         patience_s = self._settings.now.lost_after_ms / 1000 or float("inf")
         return self._availability.all_down_for(off, patience_s, clock.steady_s())
@@ -136,7 +137,8 @@ class OutputTracking(ManagerPart):
     async def _requeue_lost(self, job_id: JobId, tasks: list[tuple[int, int]]) -> None:
         job = await self._reads.job(job_id)
         if job is None or job.is_deleted:
-            # A deleted job is not rendered, so its results must stay known in case they reappear.
+            # A deleted job is not rendered again. So its lost results stay recorded, in case they
+            # reappear.
             return
         log.warning("results of %d tasks of “%s” are lost", len(tasks), job.spec.name)
         decision = job_decisions.RequeueLostResults(

@@ -37,7 +37,7 @@ FindNeededBlobs = Callable[[], Awaitable[Container[Blob]]]
 
 CHECK_INTERVAL_S: Final = 5.0
 FIRST_COLLECTION_S: Final = 30.0
-# Younger files are never deleted, as their job may still be being submitted.
+# Uploaded files below this age are never deleted, as their job's submission may still be running.
 MIN_AGE_MS: Final = 3_600_000
 
 
@@ -72,15 +72,16 @@ class ShamanStorage:
         self._reads = reads
         self._own_blobs = own_blobs
         self._open: _Storage | None = None
-        # Leftovers of earlier runs have already been deleted in the storage with this path.
+        # This is the path of the storage in which leftovers of interrupted uploads have already
+        # been deleted.
         self._cleaned_storage = ""
         self._next_collection_s = 0.0
-        # The store also holds files of jobs without Shaman, which this callback protects from
-        # deletion.
+        # The store also holds the files of jobs that were not uploaded by Shaman. This callback
+        # names those files, so that they are not deleted as unused.
         self.find_needed_blobs: FindNeededBlobs = _no_blobs
 
     def _storage(self) -> _Storage:
-        """Return the present storage. Raises `ShamanDisabled`."""
+        """Return the storage that the settings name now. Raises `ShamanDisabled`."""
         if not self._settings.now.shaman_enabled:
             raise ShamanDisabled
         path = self._settings.storage

@@ -1,7 +1,7 @@
-"""Finds the transfers that jobs wait for, on every node, so that lists show them without reads.
+"""Finds the file transfers that jobs wait for, so that job lists need no database read for that.
 
-The tables tell which results are not delivered. Only the receiving node sees that a download gets
-no bytes; the manager passes its reports on to all members.
+It runs on every node. The tables tell which results are not delivered. Only the receiving node sees
+that a download gets no bytes; the manager passes its reports on to all members.
 """
 
 from __future__ import annotations
@@ -36,7 +36,8 @@ class TransferWatch(ManagerPart):
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
         self._reports: dict[NodeId, _Report] = {}
-        # This holds when each job's undelivered results were first seen, by their task and epoch.
+        # For each job, this holds when this node first saw each task's results undelivered. The
+        # inner key is the task and its epoch, which changes with each requeue.
         self._first_seen_s: dict[JobId, dict[tuple[TaskKey, int], float]] = {}
         # The tables are read only after an event, so that an idle node reads nothing.
         self._has_news = True
@@ -95,7 +96,8 @@ class TransferWatch(ManagerPart):
             if self._track_wait(job, first) < USUAL_DELIVERY_S:
                 continue
             results = await self._late_results(job, receiver, first)
-            # Otherwise only slices of an image are undelivered, which people never get.
+            # A job without late files is left out: it lacks only slices of a divided image, which
+            # are never delivered to people.
             if results.files:
                 late[job_id] = results
         self._first_seen_s = {job: self._first_seen_s.get(job, {}) for job in watched}

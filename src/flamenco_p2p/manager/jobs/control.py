@@ -116,8 +116,9 @@ async def require_overrides_known(reads: FarmReads) -> None:
 @dataclass(eq=False)
 class JobControl(ManagerPart):
     _requeue_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
-    # This remembers a request to a whole set for those of its jobs that are submitted later. From
-    # the level `LATEST_REQUESTS` on, the farm's tables do that instead.
+    # A *set* is a group of jobs that are submitted together. This remembers that a set was paused
+    # or canceled, for those of its jobs that arrive later. Once the farm's tables have the version
+    # `LATEST_REQUESTS`, they remember that instead.
     desired_of_sets: dict[str, DesiredState | None] = field(default_factory=dict)
 
     async def job(self, job_id: JobId) -> Job:
@@ -177,7 +178,7 @@ class JobControl(ManagerPart):
                     await self._proposer.propose(decision)
 
     async def jobs_of_set(self, set_id: str) -> list[Job]:
-        """Return the jobs of a set that are not deleted, oldest first. Raises `Unknown`."""
+        """Return the undeleted jobs of a job set, oldest first. Raises `Unknown`."""
         ids, _ = await self._lists.job_ids(JobQuery(set_id=set_id))
         if not (jobs := await self._lists.jobs(ids)):
             raise Unknown("There is no such set.", remedy="Its jobs may have been deleted.")
@@ -186,7 +187,7 @@ class JobControl(ManagerPart):
     async def set_status_of_set(
         self, set_id: str, status: JobStatus, reason: str, request: RequestId
     ) -> None:
-        """Request a status for all jobs of a set.
+        """Request a status for all jobs that were submitted together as one set.
 
         Raises `Unknown`, and `Unfitting` for a status that people cannot set.
         """
@@ -236,7 +237,7 @@ class JobControl(ManagerPart):
         await self._proposer.propose(decision, request=request)
 
     async def set_deleted(self, job_id: JobId, request: RequestId, *, deleted: bool) -> None:
-        """Delete a job, or restore it. Raises `Unknown`, `Conflict`."""
+        """Delete a job in a way that can be undone, or restore it. Raises `Unknown`, `Conflict`."""
         await self.job(job_id)
         if deleted:
             await self._end_stranded_attempts(job_id)
@@ -259,7 +260,7 @@ class JobControl(ManagerPart):
             await self._proposer.propose(jd.RemoveJob(job=job_id), request=removal)
 
     async def _hide_awaited(self, jobs: Collection[JobId], request: RequestId) -> None:
-        """Hide those of the jobs from all lists that must stay to deliver their results."""
+        """Hide from all lists those deleted jobs that must stay to deliver their results."""
         awaited = await self._files.awaiting_delivery(jobs)
         hidden = {b"bin" + job: jd.SetDeleted(job=job, deleted=True) for job in sorted(awaited)}
         await self._propose_all(hidden, request)
@@ -427,7 +428,8 @@ class JobControl(ManagerPart):
         *,
         confirms: bool = False,
     ) -> None:
-        async with self._requeue_lock:  # Each requeue needs an epoch of its own.
+        # Each requeue raises the job's epoch by one, so two requeues must not read the same epoch.
+        async with self._requeue_lock:
             pauses: set[int] = set()
             if is_in_review(await self.job(job_id)):
                 tests = await self._reads.reviewed_tasks(job_id)
@@ -444,8 +446,9 @@ class JobControl(ManagerPart):
                 except Conflict:
                     if (await self.job(job_id)).epoch < epoch:
                         raise
-                    # A failure has used that epoch meanwhile. The refusal is stored as the answer
-                    # to this request id, so the next try needs another one, always the same.
+                    # A task's failure has raised the job's epoch meanwhile, so the requeue is tried
+                    # again. That needs a new request id, as the refusal is stored under the old
+                    # one. The id is derived, so that a repeated request gets the same id.
                     request = derive_request_id(request)
                 else:
                     if pauses:
@@ -487,7 +490,7 @@ class JobRemoval(ManagerPart):
     _backoffs: dict[JobId, tuple[int, int]] = field(default_factory=dict)
 
     async def check(self) -> None:
-        """Remove permanently deleted jobs for half a second; the next round continues.
+        """Remove permanently deleted jobs for up to half a second; the next call continues.
 
         A job with undelivered results stays until these have arrived.
         """
@@ -530,7 +533,7 @@ class JobRemoval(ManagerPart):
 
 
 async def resume_for_test(proposer: Proposer, job: JobId, request: RequestId) -> None:
-    """Resume a job whose test frames and pause were requeued; it pauses again after them."""
+    """Resume a job so that it renders its requeued test frames, and pauses again for review."""
     decision = jd.SetDesiredState(
         job=job, desired=DesiredState.ACTIVE, activity="", by_itself=True,
         cause=Cause.TEST_REPEATED,

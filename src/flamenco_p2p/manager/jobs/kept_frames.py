@@ -1,4 +1,4 @@
-"""Lets a new job keep frames of an earlier version, and answers questions about such frames."""
+"""Lets a new job reuse ("keep") finished frames of an earlier version of its shot."""
 
 from __future__ import annotations
 
@@ -43,9 +43,9 @@ class Keeping(ManagerPart):
         self._kept = KeptReads(self._reads)
 
     async def finished_frames(self, job_id: JobId) -> FinishedFrames:
-        """Return the frames of a job that a later version can keep, with this system's paths.
+        """Return a job's frames that a later version of the shot can reuse.
 
-        Raises `Refused`.
+        Their paths are translated for this machine. Raises `Refused`.
         """
         await require_level(self._reads, KEPT_FRAMES, _UPDATE)
         job, workers = await find_job(self._reads, job_id), self._live_state.workers.values()
@@ -69,7 +69,7 @@ class Keeping(ManagerPart):
         )
 
     async def prepare(self, spec: JobSpec, keep: Keep) -> JobSpec:
-        """Check the frames that a new job wants to keep, and mark its spec as keeping them.
+        """Check the earlier frames that a new job wants to reuse, and return its spec for that.
 
         The job also gets the Blender that has rendered these frames. Raises `Refused`.
         """

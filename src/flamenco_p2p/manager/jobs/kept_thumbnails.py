@@ -1,7 +1,7 @@
-"""Gives kept frames the thumbnails that the manager lacked when their job was submitted.
+"""Copies missing thumbnails for the frames that a job reuses from an earlier version of its shot.
 
-A thumbnail may have been missing because workers upload it after its task, or because the machines
-that store it were away.
+The manager may have lacked a thumbnail when the job was submitted, because workers upload it after
+its task, or because the machines that store it were away.
 """
 
 from __future__ import annotations

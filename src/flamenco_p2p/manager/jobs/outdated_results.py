@@ -1,4 +1,4 @@
-"""After a merge, applies people's latest requests to jobs that a separated part has rendered.
+"""Applies people's latest requests to jobs after the parts of a split farm have merged.
 
 A merge keeps every finished task. But a frame may lack overrides that were set elsewhere meanwhile,
 a video may show frames that were replaced, and a job may have missed a request.
@@ -35,19 +35,23 @@ LACKS_INPUTS: Final = "The last steps were requeued, as a separated machine lack
 @dataclass(eq=False)
 class OutdatedResults(ManagerPart):
     _merged: set[JobId] = field(default_factory=set)
-    # A new manager checks recent merges, as the former one may have stopped right after a merge.
+    # A new manager checks the jobs again whose data has lately come from another part of a split
+    # farm, as the former manager may have stopped before it did so.
     _is_new_manager: bool = True
     _wake: asyncio.Event = field(default_factory=asyncio.Event)
 
     def on_event(self, event: JobMerged | JobChanged) -> None:
-        """Check a merged or revived job at once, since it may wrongly look finished until then."""
+        """Check a job at once that has come from another part of a split farm, or was revived.
+
+        Until that check for outdated results, the job may wrongly look finished.
+        """
         if isinstance(event, JobMerged):
             self._merged.add(event.job)
         elif event.previous is JobStatus.CANCELED or (
             event.previous is event.job.status is JobStatus.COMPLETED
         ):
-            # Canceled and deleted jobs are skipped after a merge, and this job may just have been
-            # requeued or restored.
+            # This job may just have been requeued or restored. While it was canceled or deleted, it
+            # was not checked for outdated results.
             self._merged.add(event.job.id)
         else:
             return

@@ -121,7 +121,7 @@ class JobReports(ManagerPart):
         )
 
     async def with_results(self, facts: JobFacts) -> JobFacts:
-        """Return a job's facts with those about its results, such as copied frames and videos."""
+        """Add to a job's facts those about its results, such as copied frames and videos."""
         job, summary = facts.job, facts.summary
         copies = await self._history.copies(job) if job.held_frames else (0, 0.0)
         videos = await self._videos.of_job(job)
@@ -143,7 +143,7 @@ class JobReports(ManagerPart):
         )
 
     def _running(self, job: JobId) -> list[Claim]:
-        """Return a job's leases, except those that are suspended or whose worker is absent."""
+        """Return a job's running attempts, except suspended ones and those of absent workers."""
         leases = (one for one in self._claims.leases.values() if one.task.job == job)
         absent = self._live_state.absent
         return [one for one in leases if one.suspended_ms is None and one.worker not in absent]
@@ -160,12 +160,14 @@ class JobReports(ManagerPart):
         return frame if frame and frame.is_evaluating is UNSET else None
 
     async def _remarks(self, job: Job, videos: JobVideos) -> list[Notice]:
-        # A final video that was requested later has moved the job's end, so lateness is unknown.
+        # Nothing is said about a missed deadline once a final video was requested, since that video
+        # has moved the job's end.
         late = "" if videos.final else late_remark(job)
         remarks = [version_remark(job, self._live_state.workers.values()), late]
         if job.status is JobStatus.COMPLETED and job.desired is DesiredState.CANCELED:
             remarks.append("It was canceled, but finished anyway, perhaps by a separated machine.")
-        # Remarks on a script are shown early, so that people can stop it before more work is lost.
+        # A job that runs a script shows its remarks while it still runs, so that people can stop it
+        # before more work is lost.
         is_script = job.spec.type == RUNS_SCRIPT
         if is_script and job.spec.checkout is not None:
             remarks.append(await self._remark_on_files(job))
@@ -264,7 +266,8 @@ class JobReports(ManagerPart):
         state = self._live_state
         waiting_jobs = state.waiting_jobs
         workers = sorted(state.workers.values(), key=lambda worker: (worker.name, worker.id))
-        # Nobody can wake temporary machines that have ended.
+        # Temporary machines that have ended are left out of the explanation, as nobody can wake
+        # them.
         ended = self._provider.demand.ended_workers()
         return FarmContext(
             workers=tuple(one for one in workers if one.id not in ended),
@@ -357,7 +360,7 @@ class JobReports(ManagerPart):
 
 
 class JobError(NamedTuple):
-    """A group of equal failures, a sentence on the frames that failed for good, and the repair."""
+    """A group of equal failures, its repair, and a sentence on the frames that failed for good."""
 
     group: reports.ErrorGroup
     failure: str
@@ -385,7 +388,8 @@ class Repairs(ManagerPart):
             if is_past := group.example.is_requeued:
                 concerned = []
             names, frames = [one.name for one in concerned], [one.frames for one in concerned]
-            # Tasks that are tried again by themselves need no repair.
+            # A repair is offered only for a final failure, and not for tasks that the farm will
+            # retry by itself.
             is_final = (bool(concerned) or was_stopped(job)) and not (
                 group.is_consequence or is_past
             )
@@ -396,7 +400,7 @@ class Repairs(ManagerPart):
         return job, errors
 
     async def dismiss(self, job_id: JobId, request: RequestId) -> None:
-        """Dismiss a job's failure. Raises `Unknown`, `Conflict`."""
+        """Mark a failed job as needing no more attention. Raises `Unknown`, `Conflict`."""
         job = await self._control.job(job_id)
         await require_level(self._reads, FAIR_FAILURES, "Update them, or delete the job.")
         if job.status is not JobStatus.FAILED:

@@ -99,9 +99,10 @@ class Rerendering(ManagerPart):
     async def _test_tasks(
         self, job_id: JobId, frames: set[int], requeued: Sequence[int]
     ) -> set[int]:
-        """Return the test tasks that render any of these frames, and the pause after them.
+        """Return the test tasks that render any of these frames, and the task that awaits review.
 
-        `requeued` lacks small test frames, because the script creates those only at the submission.
+        The tasks are found by their frames, too. `requeued` lacks the small test frames, because
+        the job type's script creates those only at the submission.
         """
         numbers: set[int] = set()
         for task in await self._reads.reviewed_tasks(job_id):
@@ -136,7 +137,7 @@ class Rerendering(ManagerPart):
         return await asyncio.to_thread(decode_tasks, pages)
 
     async def _extend(self, extension: ExtendJob, request: RequestId) -> None:
-        """Propose a job's extension for its next epoch; retry if that epoch was just used."""
+        """Propose adding or requeuing a job's tasks; retry if another requeue has come first."""
         for _ in range(MAX_ATTEMPTS):
             job = await find_job(self._reads, extension.job)
             _require_extendable(job)
@@ -144,8 +145,9 @@ class Rerendering(ManagerPart):
             try:
                 await self._proposer.propose(extension, request=request)
             except Conflict:
-                # Another request or a failure has used that epoch meanwhile. The refusal is stored
-                # as the answer to this request id, so the next try needs another, always the same.
+                # Another request or a task's failure has raised the job's epoch meanwhile. The next
+                # try needs a new request id, as the refusal is stored under the old one. The id is
+                # derived, so that a repeated request gets the same id.
                 request = derive_request_id(request)
             else:
                 return

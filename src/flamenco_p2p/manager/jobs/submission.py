@@ -1,7 +1,8 @@
 """Submits jobs: compiles them and stores their tasks page by page.
 
-A job becomes visible once it is complete. Pages pass through as bytes, so the event loop's work
-depends on their number and not on that of the tasks.
+A job becomes visible once all its tasks are stored. A *page* is a group of encoded tasks. Pages
+pass through as bytes, so the event loop's work depends on their number and not on that of the
+tasks.
 """
 
 from __future__ import annotations
@@ -77,7 +78,8 @@ class JobSubmitter(ManagerPart):
         async with self._compiler.compile(request) as compiled:
             await self._checked_conditions(submission, compiled)
             async for _ in compiled.pages:
-                pass  # Reading the pages raises an error for a task that cannot be stored.
+                # Compiled tasks are read only to raise an error for any that cannot be stored.
+                pass
 
     async def submit(self, submission: Submission) -> Job:
         """Submit a job; when this returns, it is durable and its tasks can be given out.
@@ -198,13 +200,15 @@ class JobSubmitter(ManagerPart):
     async def _desired_state(self, spec: JobSpec) -> DesiredState:
         """Return the state in which a new job starts, following earlier requests to its set.
 
-        For example, a job that arrives after its set was paused is paused, too. From the level
-        `LATEST_REQUESTS` on, the farm's tables do this instead.
+        A set consists of jobs that are submitted together. For example, a job that arrives after
+        its set was paused is paused, too. Once the farm's tables have the version
+        `LATEST_REQUESTS`, they do this instead.
         """
         if not (member := spec.in_set) or await self._reads.level() >= LATEST_REQUESTS:
             return spec.desired
         known = self._control.desired_of_sets
-        # An earlier manager may have received the request, so it is inferred from the set's jobs.
+        # The set may have been paused or canceled under an earlier manager, so that is inferred
+        # from the set's other jobs.
         if member.id not in known:
             ids, _ = await self._lists.job_ids(JobQuery(set_id=member.id))
             known.setdefault(member.id, stopped_as(await self._lists.jobs(ids)))
@@ -245,7 +249,8 @@ class JobSubmitter(ManagerPart):
                 number = 0
                 async for part in compiled.pages:
                     if writing is not None:
-                        # Waiting for the previous page keeps the compiler only one page ahead.
+                        # Waiting until the previous page of tasks is stored keeps the compiler from
+                        # running further ahead.
                         await writing
                     number += 1
                     page = jd.AddTasks(job=job, slice=number, payload=part)

@@ -1,7 +1,7 @@
 """Knows the shot and the version number of each job, and makes titles such as "shot v3" of them.
 
-The numbers are stored (`store/apply/versions`). Below the level `VERSION_NUMBERS` they are counted
-in the order of submission, as older members do.
+The numbers are stored (`store/apply/versions`). While the farm's tables are older than
+`VERSION_NUMBERS`, they are counted in the order of submission, as older members do.
 """
 
 from __future__ import annotations
@@ -22,7 +22,9 @@ from flamenco_p2p.farm.levels import VERSION_NUMBERS
 from flamenco_p2p.farm.text import job_title
 from flamenco_p2p.rules.jobs.shots import ShotFile, continues, shot_file
 
-MAX_RENUMBERED: Final = 500  # This is as many jobs as the web page loads at first.
+# This many jobs with a changed title are remembered, which is as many jobs as the web page loads at
+# first.
+MAX_RENUMBERED: Final = 500
 
 # A job's place among the versions of its shot is its creation time and its id.
 _Place = tuple[int, JobId]
@@ -31,7 +33,6 @@ _Place = tuple[int, JobId]
 @dataclass
 class _Shot:
     places: list[_Place] = field(default_factory=list)
-    # This counts the shot's jobs by their scene.
     scenes: Counter[str] = field(default_factory=Counter)
     by_number: dict[int, set[JobId]] = field(default_factory=dict)
 
@@ -86,7 +87,7 @@ class JobVersions:
         return {one.job for one in jobs if text in self.title(one.job, one.name).casefold()}
 
     def shot_for(self, spec: JobSpec) -> str:
-        """Return the shot to which a new job belongs."""
+        """Return the name of the shot of which a new job is the next version."""
         if (spec.name, spec.project) in self._shots:
             return spec.name
         others = [one for one in reversed(self._jobs.values()) if one.project == spec.project]
@@ -110,7 +111,7 @@ class JobVersions:
         job = version.job
         if self._jobs.get(job) == version:
             return
-        # A merge may replace the job's data with that from another part of the farm.
+        # A known job is replaced, as its data may change when the parts of a split farm merge.
         self.remove(job)
         self._jobs[job] = version
         shot = self._shots.setdefault((version.shot, version.project), _Shot())
@@ -133,9 +134,10 @@ class JobVersions:
             del self._shots[version.shot, version.project]
 
     def follow_level(self, level: int) -> None:
-        """Fix the version numbers that were only counted so far, once the farm stores them.
+        """Freeze the version numbers that were only counted so far, once the farm stores them.
 
-        The tables do the same when they reach the level `VERSION_NUMBERS`.
+        `level` is the new version of the farm's tables. These freeze the same numbers when they
+        reach `VERSION_NUMBERS`.
         """
         for one in [*self._jobs.values()] if level >= VERSION_NUMBERS else ():
             self.add(structs.replace(one, number=self.number(one.job)))

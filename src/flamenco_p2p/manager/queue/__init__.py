@@ -1,1 +1,1 @@
-"""Keeps the order of jobs, their conditions and their estimates up to date."""
+"""Keeps up to date the order of jobs, what they wait for, and when they will be done."""

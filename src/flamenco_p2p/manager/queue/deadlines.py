@@ -58,10 +58,11 @@ _LONGEST_PAUSE_MS: Final = 60_000
 _OFFER_STANDS_MS: Final = 600_000
 # A job may lack machines for this long only because they are restarting.
 _RESTART_MS: Final = 10_000
-# After a change of the farm, checks wait this long for each watched job, as each check simulates
-# the whole queue.
+# After a change of the farm, deadlines are checked again with a delay of this much for each further
+# job with a deadline, as each check simulates the whole queue.
 _PAUSE_PER_JOB_MS: Final = 200
-_RECENT_TASKS: Final = 300  # Older timings are ignored, as machines may have become slower.
+# Only this many of a job's last tasks are used for timing, as machines may have become slower.
+_RECENT_TASKS: Final = 300
 _JUST_BEGUN_MS: Final = 5000
 _PROBE_PRIORITY: Final = 1000
 _UNSUCCESSFUL: Final = (TaskState.FAILED, TaskState.CANCELED)
@@ -100,8 +101,8 @@ class Deadlines(ManagerPart):
                     tasks = await DeadlineReads(self._reads).frame_tasks(job_id)
                     await self._drop_probes(job_id, tasks, TaskState.WAITING, *_UNSUCCESSFUL)
                     await self._delete_shared_probes(job_id)
-                    # A probe that is still running may save another picture, so such a job is
-                    # checked again.
+                    # A running test frame for the deadline may still save a picture that must be
+                    # deleted, so its job is checked again.
                     if job_id not in probed:
                         self._checked.pop(job_id, None)
 
@@ -138,7 +139,8 @@ class Deadlines(ManagerPart):
         has_changed = state != last_state or (is_measuring and job.tally.done != last_done)
         is_unsure = job.id in self._endless and known.state is not DeadlineState.LATE
         pause_ms = _pause_ms(known, now_ms, _RESTART_MS if is_unsure else _LONGEST_PAUSE_MS)
-        # An offer leaves a tenth of the time to spare, so it holds for that long.
+        # An offer of fewer samples leaves a tenth of the remaining time to spare, so it needs no
+        # new check for that long.
         if known.state is DeadlineState.OFFER:
             pause_ms = min(_OFFER_STANDS_MS, (known.done_by_ms - last_ms) // 10)
         if last_ms < self._farm[0]:
@@ -157,7 +159,8 @@ class Deadlines(ManagerPart):
         if (found := await self._find(job, known, now_ms)) is None:
             return
         is_trying = found.state is DeadlineState.MEASURING and found.end_ms > found.done_by_ms
-        # The job's probes would wait behind other jobs, so people are warned without them.
+        # The test frames that would measure fewer samples must wait behind other jobs. So people
+        # are warned at once that the job is late.
         if is_trying and self._is_outranked(job):
             why = "Jobs with a higher priority go first."
             found = structs.replace(found, state=DeadlineState.LATE, why=why)
@@ -170,10 +173,10 @@ class Deadlines(ManagerPart):
             await self._proposer.propose(jd.SetOutlook(job=job.id, outlook=outlook, news=news))
 
     def _is_early(self, job: Job, own: Remaining) -> bool:
-        """Return whether it is too early to call a job late that has not begun.
+        """Return whether it is too early to warn that a job that has not begun will be late.
 
-        That is so if the job is about to be measured, and no other job of its set has been
-        measured.
+        That is so if the job's frame time is about to be measured, and no job that was submitted
+        together with it has been measured yet.
         """
         others = rules.outlooks_in_set(job, self._live_state.jobs.values())
         is_new = all(one.state is DeadlineState.MEASURING for one in others)
@@ -219,14 +222,16 @@ class Deadlines(ManagerPart):
             end_ms = _instant_ms(now_ms, end_s)
             return outlook(state=DeadlineState.LATE, end_ms=end_ms, why="Its turn comes too late.")
         tasks = await DeadlineReads(self._reads).frame_tasks(job.id) if known.samples else []
-        # Unsuccessful probes would make their job fail.
+        # Failed or canceled test frames for the deadline are dropped, as they would make the whole
+        # job fail.
         await self._drop_probes(job.id, tasks, *_UNSUCCESSFUL)
         if left_s <= 0:  # The deadline has passed, so fewer samples cannot help any more.
             await self._drop_probes(job.id, tasks, TaskState.WAITING)
         if left_s > 0 and any(one.is_probe and one.state is TaskState.WAITING for one in tasks):
             return outlook(end_ms=known.end_ms)
         if tasks and left_s > 0:
-            # Probes cannot run before the job's test frames are approved.
+            # Frames that measure fewer samples cannot run before people have approved the job's own
+            # test frames.
             if await self._reads.pending_pause(job.id):
                 return outlook(why="Its time is measured once its test frames are approved.")
             found = await self._search(job, known, tasks, queue, own, left_s)
@@ -234,7 +239,8 @@ class Deadlines(ManagerPart):
             state = DeadlineState.LATE if estimate.likely_s > left_s else DeadlineState.ON_TIME
             found = Finding(state, estimate.likely_s)
         else:
-            # Without a measured step, the estimate is only a guess and must not make the job late.
+            # Until a frame's time has been measured, the estimate is only a guess and must not mark
+            # the job as late.
             least_s = (estimate.earliest_s or 0) if own.step_time else 0
             found = Finding(DeadlineState.MEASURING if left_s > least_s else DeadlineState.LATE)
         if found.probes:
@@ -275,7 +281,8 @@ class Deadlines(ManagerPart):
             start_s=median_low([one.start_s for one in probes if one.start_s] or [0.0]),
             rendered=rendered_share(structs.replace(job, steps_done=0), held),
         )  # fmt: skip
-        # The measured times already allow for tasks that share a machine.
+        # The measured frame times already include the effect of several tasks on one machine, so it
+        # must not count twice.
         own = own._replace(at_once=1.0)
         rest = own._replace(steps=min(own.steps, len(shot.remaining)), tasks=len(waiting))
         whole = own._replace(steps=len(shot.frames), tasks=len(frames), running_s=())
@@ -292,7 +299,8 @@ class Deadlines(ManagerPart):
 
     async def _add_probes(self, job: Job, tasks: Sequence[rules.FrameTask], found: Finding) -> None:
         model, *_ = await find_task(self._reads, TaskKey(job.id, min(tasks).no))
-        # Probes wait for the same tasks as the first frame, such as a bake.
+        # The test frames for the deadline depend on the same tasks as the job's first frame, such
+        # as a bake.
         before = number_ranges(await DeadlineReads(self._reads).predecessors(model.key))
         page, used = TaskPage([], []), {one.no for one in tasks}
         for no, frame in rules.probe_numbers(found.samples, found.probes, used):
@@ -306,16 +314,16 @@ class Deadlines(ManagerPart):
             job=job.id, payload=msgpack.encode(page), again=(), epoch=job.epoch + 1,
             activity=job.activity, cause=job.cause, by_itself=True,
         )  # fmt: skip
-        if rules.outlook_of(job):  # Probes must not revive a job that has just ended.
+        if rules.outlook_of(job):  # Adding test frames must not revive a job that has just ended.
             await self._proposer.propose(extension)
         if found.end_s < inf:
             probes = {one.no for one in page.tasks} | {one.no for one in tasks if one.is_probe}
             await self._make_way(job, probes)
 
     async def _make_way(self, job: Job, probes: set[int]) -> None:
-        """Take back a job's frames that are reserved or have just begun, so that probes go first.
+        """Take back a job's reserved or just begun frames, so that its `probes` go first.
 
-        People are waiting for the result of the probes.
+        These are the test frames with fewer samples, for whose result people are waiting.
         """
         since_ms = clock.now_ms() - _JUST_BEGUN_MS
         frames = [c for c in self._claims if c.task.job == job.id and c.task.no not in probes]

@@ -1,7 +1,8 @@
 """Keeps the order of jobs (`rules/queue/order`) up to date with the farm's events, on every node.
 
-The accounts' machine times are recounted from the stored attempts at the start, after a merge, and
-when the agreed shares change. In between they follow the running tasks.
+The machine time that each person or project has used is recounted from the stored attempts at the
+start, after the parts of a split farm have merged, and when the agreed shares change. In between it
+follows the running tasks.
 """
 
 from __future__ import annotations
@@ -128,9 +129,9 @@ class FairQueue(ManagerPart):
     def sharers(
         self, job: Job, ahead: Iterable[Job], competes: Callable[[Job], bool]
     ) -> tuple[str, ...]:
-        """Return the names of the people and projects that take turns with a job's account.
+        """Return the names of the other people and projects that share machines with a job.
 
-        Accounts with a job in `ahead` are left out.
+        A person or project with a job in `ahead` is left out.
         """
         own, jobs = self.entry(job), self._live_state.jobs
         accounts = {
@@ -175,7 +176,8 @@ class FairQueue(ManagerPart):
         self._end_gap(worker)
         if (lease := self._claims.lease_of(worker, task)) is not None:
             self.order.add_task_time(task.job, max(0, clock.now_ms() - lease.started_ms) / 1000)
-        # Members never ask for the order of jobs, so they must charge machine time here.
+        # Used machine time is otherwise booked only when the order of jobs is asked for, which
+        # never happens on a node that is not the manager.
         self.order.charge(clock.steady_s())
         if (job := self.order.seats.leave(task, clock.steady_s())) is not None:
             self._between_tasks[worker] = clock.steady_s()

@@ -46,12 +46,14 @@ _FEW_JOBS: Final = 20
 _KEPT_S_PER_JOB: Final = 0.02
 """A forecast is reused this long for each job beyond `_FEW_JOBS`, as it is slow for many jobs."""
 
-# A job's step time is measured again when its finished frames have grown by this factor.
+# A job's time per frame is measured again when the number of its finished frames has grown by this
+# factor.
 _MEASURED_AGAIN: Final = 1.05
 
 _PLANNED_S: Final = 14 * 24 * 3600
 
-_Night = tuple[float, float]  # The start and the end of a planned sleep are in seconds from now.
+# A night is a worker's planned sleep: its start and end, in seconds from now.
+_Night = tuple[float, float]
 
 
 class _Measure(NamedTuple):
@@ -64,8 +66,6 @@ class _Measure(NamedTuple):
 
 @dataclass(eq=False)
 class Forecast(ManagerPart):
-    """Forecasts when jobs are done."""
-
     _fair_queue: FairQueue
     _workers: CapableWorkers
     _scheduler: SleepScheduler
@@ -272,7 +272,9 @@ class Forecast(ManagerPart):
         if earlier and is_slower_than(earlier, [one.step_s for one in own]):
             earlier = ()
         step_time = estimate_step(tally, own, earlier, workers)
-        at_once = 1.0  # Times from an earlier job already allow for tasks that share a machine.
+        # Frame times from an earlier job already include the effect of several tasks on one
+        # machine.
+        at_once = 1.0
         if step_time and (is_reliable(tally) or not earlier):
             at_once = await self._history.tasks_at_once(job.id, clock.now_ms())
             if job.held_frames:
@@ -313,7 +315,7 @@ class Forecast(ManagerPart):
         )
 
     async def _by_nights(self) -> list[tuple[list[_Night], list[Worker]]]:
-        """Group the workers by sleep schedule; return each group's coming nights and workers.
+        """Group the workers by sleep schedule; return each group's planned sleep and workers.
 
         Workers that sleep and will not wake by themselves are left out.
         """

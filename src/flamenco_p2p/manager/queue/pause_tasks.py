@@ -88,7 +88,8 @@ class PauseTasks(ManagerPart):
                 continue
             task = task_and_job[0]
             if task.epoch == FIRST_EPOCH and job.desired is DesiredState.ACTIVE:
-                # The priority is lowered before the pause, because paused jobs are skipped here.
+                # The priority must be lowered before the job is paused, as that is done only for
+                # active jobs.
                 await self._lower_priority(job, task)
             is_test = task.epoch == FIRST_EPOCH or task.repeats_test
             if is_test and _can_wait(self._live_state.jobs.get(job_id, job)):
@@ -99,7 +100,7 @@ class PauseTasks(ManagerPart):
             )
 
     async def _lower_priority(self, job: Job, task: Task) -> None:
-        """Give a job its lower priority after the test frames, which go before other jobs."""
+        """Lower a job's priority again, which was raised to render its test frames first."""
         if await self._reads.has_changed_priority(job.id):
             return
         for command in msgspec.json.decode(task.commands):

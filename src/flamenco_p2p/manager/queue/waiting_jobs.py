@@ -111,7 +111,10 @@ class WaitingJobs:
         return troubled or self._cycle(job)
 
     def _cycle(self, job: Job) -> list[JobDependency]:
-        """Return a job's dependencies that wait for it in turn, as can happen after a merge."""
+        """Return the dependencies on jobs that in turn wait for this job.
+
+        Such a cycle can arise when the parts of a split farm merge.
+        """
         later = reachable(self.followers(job.id), self.followers)
         return [one for one in self.unmet_dependencies(job) if one.job in later]
 
@@ -129,7 +132,7 @@ class WaitingJobs:
         return found
 
     def full_reason(self, job: Job) -> Reason | None:
-        """Return what a job waits for, and which job earlier in its chain needs a person."""
+        """Return what a job waits for, and which of the jobs before it needs a person's help."""
         reason = self.reason(job)
         if reason is None or reason.code is Code.HELD_UP:
             return reason

@@ -42,9 +42,9 @@ from flamenco_p2p.rules.plan.runs import BlenderId, Position
 from flamenco_p2p.wire.tasks import TaskUpdate
 
 RESERVED_S: Final = 12.0
-"""A worker's next task stays reserved for this long. Workers renew it much sooner."""
+"""A worker's next task stays reserved for this long, unless the worker renews that in time."""
 REPORT_S: Final = 10.0
-"""A batch that was taken from a worker waits this long for the report of its finished frames."""
+"""After a worker has lost a batch of frames, it has this long to report those that it finished."""
 
 
 class Candidate(NamedTuple):
@@ -89,12 +89,14 @@ class Claim(Struct, eq=False):
     expiry: asyncio.TimerHandle | None = None  # This timer ends a reserved or lost claim.
     # True if the task is for a further Blender, which runs beside the worker's first.
     is_beside: bool = False
-    # The three orders are kept as they were first sent to the worker, and are UNSET until then.
+    # These fields tell the worker which frames it may copy, which raw passes to save or use, and
+    # whether Cycles may keep its scene. They are UNSET until they are first sent, and never change
+    # afterwards.
     hold_order: HoldOrder | UnsetType | None = UNSET
     pass_order: PassOrder | UnsetType | None = UNSET
     scene_order: SceneOrder | UnsetType | None = UNSET
 
-    # The following fields are filled from the confirmation on, as far as this node knows them.
+    # The following fields are filled once the task is assigned, as far as this node knows them.
 
     name: str = ""
     role: TaskRole = TaskRole.OTHER
@@ -110,8 +112,8 @@ class Claim(Struct, eq=False):
     # While a person needs the machine, this is when the task was suspended.
     suspended_ms: int | None = None
     last_report_ms: int = 0
-    # This is the time of the last real report; unlike `last_report_ms`, a new manager does not
-    # reset it.
+    # This is when the worker really last reported. `last_report_ms` may be later, as a new manager
+    # resets it to restart the timeouts.
     heard_ms: int = 0
     last_progress_ms: int = 0
     steps_total: int = 0
@@ -128,7 +130,7 @@ class Claim(Struct, eq=False):
         return BlenderId(self.worker, self.is_beside)
 
     def seen_run_ms(self, now_ms: int) -> int:
-        """Return the run time by which a task is judged to be slow."""
+        """Return the run time that this node has witnessed, by which a task is judged as slow."""
         return now_ms - self.started_ms - self.unseen_ms
 
     def awaited_tasks(self) -> dict[TaskKey, Candidate] | None:
@@ -142,7 +144,7 @@ class Claim(Struct, eq=False):
         return self.batch | {self.task: self.chosen}
 
     def note_only_first_task(self) -> None:
-        """Note that the worker gets an assignment without the batch."""
+        """Note that the worker is told only of the claim's first task, and not of the others."""
 
     def begin_again(self) -> None:
         """Restart the claim's timers, as the worker gets the same assignment again.
@@ -170,11 +172,13 @@ class Range(Claim, eq=False):
     slices: int = 0  # 0 means that this range's time is not used to measure the machine's speed.
 
     def note_only_first_task(self) -> None:
-        # Timing one slice as a whole range would make the machine seem many times as fast.
+        # The worker renders only one of the image's slices. If that were timed as all of them, the
+        # machine would seem many times as fast.
         self.slices = 0
 
     def awaited_tasks(self) -> dict[TaskKey, Candidate] | None:
-        # A worker never begins a range before it is confirmed, so only then is a report awaited.
+        # A worker begins slices of an image only once they are assigned, so until then it has
+        # nothing to report.
         return self.batch if self.stage is Stage.CONFIRMED else None
 
 
@@ -194,8 +198,8 @@ class Claims:
         self._in_batch: dict[TaskKey, Claim] = {}
         self.leases: dict[TaskKey, Claim] = {}
         self.extras: dict[WorkerId, Extra] = {}
-        # These tasks get no batch: they were left over when a frame took long, and may be long,
-        # too.
+        # These tasks are given out singly. They were left over when a batch ended because a frame
+        # took long, so they may take long, too.
         self.unbatched: set[TaskKey] = set()
         # This callback returns a task to the index of ready tasks.
         self.put_back: Callable[[Candidate], None] = lambda _: None
@@ -226,7 +230,7 @@ class Claims:
         return lease if lease is not None and lease.worker == worker else None
 
     def leases_of(self, worker: WorkerId) -> list[Claim]:
-        """Return a worker's leases, the oldest first."""
+        """Return a worker's claims on assigned tasks, the oldest first."""
         return [claim for claim in self.of(worker, Stage.CONFIRMED) if not isinstance(claim, Extra)]
 
     def reserved_for(self, worker: WorkerId) -> Claim | None:
@@ -330,7 +334,7 @@ class Claims:
             self.end(claim)
 
     def end_lost(self, worker: WorkerId) -> None:
-        """Stop waiting for a worker to report the batches that it has lost."""
+        """Stop waiting for a worker to report finished frames of tasks that were taken from it."""
         for claim in self.of(worker, Stage.LOST):
             self.end(claim)
 
@@ -360,7 +364,7 @@ class Claims:
             del claim.batch[task]
 
     def reset(self) -> None:
-        """Forget all leases and batches, as the events that end them may have been missed."""
+        """Forget all assigned tasks and batches, as events that end them may have been missed."""
         for claim in self:
             self.release_batch(claim)
         while self.leases:
@@ -388,7 +392,8 @@ class Claims:
                 pass
 
     def _after_completion(self, claim: Claim) -> None:
-        # If the claim was lost meanwhile, its first task has been added to its batch.
+        # If the worker has lost the claim meanwhile, the completed first task has become part of
+        # the batch, and must not be given out again with it.
         self._remove_from_batch(claim.task)
         self.release_batch(claim)
         if claim.stage is Stage.LOST:

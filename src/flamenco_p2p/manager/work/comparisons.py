@@ -35,7 +35,8 @@ log = logging.getLogger(__name__)
 
 _SAMPLES: Final = 2
 _MOST_SCENES: Final = 50
-# One of these tasks has the job's first frame, even if test frames come before it.
+# The job's first frame is in one of the tasks with these numbers, even if test frames come before
+# it.
 _FIRST_TASKS: Final = [1, 2, 3, 4, 5]
 _STOPPED: Final = (JobState.PAUSING, JobState.PAUSED, JobState.CANCELED, JobState.FAILED)
 # A comparison may take this many times its expected duration, plus `_PATIENCE_S`.
@@ -98,8 +99,8 @@ class Comparisons(ManagerPart):
             if (
                 worker.id in one.workers
                 and (place := one.due_place(self._live_state.gains.get(scene), is_idle=is_idle))
-                # A comparison does not count towards a job's limits of machines, so it could exceed
-                # them.
+                # A test of a faster setting is not counted among a job's machines, so jobs that
+                # limit their machines get no such test.
                 and not one.job.conditions.is_limited
                 and can_render(one.job, worker)
                 and self._live_state.renders(worker.id, one.job)
@@ -128,7 +129,8 @@ class Comparisons(ManagerPart):
         compared = max(parse_frames(cells[-1].frames))
         if compared == first:
             return None
-        # An idle machine's comparison may have to give way to work, so its place stays open.
+        # An idle machine's test of a faster setting may have to give way to real work, so this
+        # point of the job still counts as untested.
         if is_idle:
             measured.settled.remove(place)
             measured.was_idle = True
@@ -159,8 +161,8 @@ class Comparisons(ManagerPart):
         if measured := self._measured.get(comparison.scene):
             measured.settled.add(comparison.place)
             measured.was_idle = False
-        # A later comparison may refute the gain that people were shown, but does not otherwise
-        # change it.
+        # The time saving that people were shown is changed only if a later test finds no saving at
+        # all.
         is_news = update.gain == 0 or comparison.scene not in self._live_state.gains
         if update.gain is not UNSET and is_news:
             self._bus.publish(self._live_state.add_gains({comparison.scene: update.gain}))
@@ -199,7 +201,7 @@ class Comparisons(ManagerPart):
         match event:
             case JobChanged(job=job) if self._measured:
                 if _has_work(job):
-                    # Comparisons on idle machines give way to real work.
+                    # Tests of faster settings on idle machines give way to real work.
                     self._end_where(lambda one: one.is_idle)
                 self._update(job)
             case JobRemoved(job=job_id):

@@ -71,8 +71,8 @@ class Dispatch(ManagerPart):
     _frame_plans: FramePlans
     _lost: LostAttempts
     _choosing: asyncio.Lock
-    # This holds the job and the batch size that each worker last asked for. Quicker workers ask for
-    # more.
+    # This holds for which job and for how many frames in one go each worker last asked. Quicker
+    # workers ask for more frames.
     _wishes: dict[WorkerId, tuple[JobId, int]] = field(default_factory=dict)
 
     async def next_task(
@@ -93,13 +93,14 @@ class Dispatch(ManagerPart):
             return None
         if reserved := await self._assign_reserved(worker):
             return reserved
-        # A comparison waits for the worker's tasks to end, as they would distort its times.
+        # If a test of a faster setting is due, a busy worker gets no further task. The test waits
+        # for its tasks to end, as they would distort the measured times.
         if leases:
             return None if self._comparisons.is_due(worker) else await self._assign_ready(worker)
         return (
-            # First comes a comparison that is worth delaying the job.
+            # First comes a test of a faster setting, if it is worth delaying the job.
             await self._comparisons.begin(worker, is_idle=False)
-            # A doubtful frame is rendered again before new frames.
+            # A frame that looks wrong is rendered again before new frames.
             or await self._second_attempts.begin(worker, is_idle=False)
             # This is the usual case. If no task is ready, the worker is idle.
             or await self._assign_ready(worker)
@@ -123,7 +124,7 @@ class Dispatch(ManagerPart):
         """
         claims, deadline = self._claims, clock.steady_s() + wait_s
         self._live_state.mark_seen(worker_id, clock.now_ms())
-        # A worker that asks for work is no longer at its second attempt or comparison.
+        # A worker that asks for work has ended any second attempt or test of a faster setting.
         claims.end(claims.extras.get(worker_id))
         if not running:
             # A worker reports its finished frames before it asks for work, so no report is
@@ -137,8 +138,8 @@ class Dispatch(ManagerPart):
                     if (work := await self.next_task(worker, running)) is not None:
                         return work
                 if reserved is not None and claims.reserved_for(worker_id) is None:
-                    # The reservation was withdrawn, and the worker must learn that at once to stop
-                    # the task.
+                    # The task that was reserved for this worker was taken back. The worker may have
+                    # begun it, so it must learn that at once.
                     break
                 if not await waiter.wait_until(deadline):
                     break
@@ -177,7 +178,7 @@ class Dispatch(ManagerPart):
         worker = self._live_state.worker(worker_id)
         async with self._choosing:
             claim = self._claims.reserved_for(worker_id)
-            # An existing reservation for the same predecessor is only renewed.
+            # If a task is already reserved to follow `present`, its reservation is only renewed.
             if claim is None or claim.after != present:
                 self._claims.withdraw(claim)
                 if not await self._may_reserve(worker, present, is_early=is_early):
@@ -214,7 +215,8 @@ class Dispatch(ManagerPart):
                 has_left_frames = self._frame_plans.report(lease, update)
                 await self._held_frames.report(lease, update)
                 await self._updates.report(lease, update, request)
-                # Frames that the batch has left unrendered come before the batch that was reserved.
+                # The worker's batch has ended early. Its unrendered frames go first, so the tasks
+                # that were reserved to follow it are taken back.
                 if has_left_frames and not lease.is_beside:
                     self._claims.withdraw_reserved(worker)
             case None:
@@ -223,10 +225,11 @@ class Dispatch(ManagerPart):
     async def renew(
         self, worker: WorkerId, task: TaskKey, wait_s: float = 0, *, since_ms: int | None = None
     ) -> MayKeepRunning:
-        """Tell a worker whether it may go on with a task, and renew or regain its claim.
+        """Tell a worker whether it may go on with a task, and keep that task from timing out.
 
-        "No" is answered at once, and "yes" after at most `wait_s` seconds. `since_ms` is when the
-        worker began the task, or None unless it has been at it without a break.
+        A worker that has lost the task may get it back. "No" is answered at once, and "yes" after
+        at most `wait_s` seconds. `since_ms` is when the worker began the task, or None unless it
+        has been at it without a break.
         """
         # The worker counts as seen only when its request arrives, since a request stays open after
         # its machine has gone.
@@ -287,7 +290,7 @@ class Dispatch(ManagerPart):
     # --- assigning
 
     async def _assign_missed(self, leases: list[Claim]) -> Assignment | None:
-        """Repair the leases that a worker has but does not run.
+        """Hand back or assign again the tasks that a worker should be running, but is not.
 
         Returns the assignment that the worker gets again, or None if all were handed back.
         """
@@ -304,7 +307,8 @@ class Dispatch(ManagerPart):
     async def _assign_reserved(self, worker: Worker) -> Assignment | None:
         if self._claims.reserved_for(worker.id) is None:
             return None
-        # A renewal of the reservation may be waiting for this lock, and must go first.
+        # The worker's request to renew this reservation may be waiting for the lock, and must be
+        # handled before the task is assigned.
         async with self._choosing:
             claim = self._claims.take_reserved(worker.id)
         return None if claim is None else await self._assign_chosen(worker, claim)
@@ -320,7 +324,8 @@ class Dispatch(ManagerPart):
         return None
 
     async def _choose(self, worker: Worker, job: JobId | None) -> Claim | None:
-        # The lock also covers extending a range of an image, whose slices must be neighbours.
+        # The lock is also held while further slices of an image are added to the task, as they must
+        # be neighbours.
         async with self._choosing:
             claim = await self._ready_tasks.take(worker, job)
             try:
@@ -367,8 +372,8 @@ class Dispatch(ManagerPart):
         if offer is None or offer.attempt != claim.attempt:
             self._claims.release_batch(claim)
             claim.note_only_first_task()
-        # Only a range needs its batch here, since the worker already knows a reserved batch of
-        # frames.
+        # Only slices of an image are sent with their further tasks here. The worker already knows a
+        # batch of frames from its reservation.
         elif isinstance(claim, Range):
             return structs.replace(assignment, batch=offer.batch)
         return assignment
@@ -392,7 +397,7 @@ class Dispatch(ManagerPart):
         )
 
     def _is_near_end(self, job_id: JobId, worker: WorkerId) -> bool:
-        """Return whether other workers may be free for a job's last tasks before this one."""
+        """Return whether other workers may be free for a job's last tasks sooner than `worker`."""
         if (job := self._live_state.jobs.get(job_id)) is None:
             return False
         claims = self._claims
@@ -405,8 +410,9 @@ class Dispatch(ManagerPart):
             return None
         try:
             is_same_job = claim.task.job == present.job
-            # Images are not reserved, as other workers may be free for them sooner. Nor is a task
-            # of another job, if the present task may be all that its own job's video waits for.
+            # Slices of an image are not reserved, as other workers may be free for them sooner. Nor
+            # is a task of another job while the present job has no ready tasks: its video may
+            # become ready when the present task ends.
             if isinstance(claim, Range) or (not is_same_job and self._is_blocked(present.job)):
                 return None
             offer = await self._offer(worker, claim)

@@ -1,4 +1,4 @@
-"""Remembers which workers cannot have which tasks of a job, so that no refused choice recurs."""
+"""Remembers which workers cannot have which tasks of a job, so that these are not chosen again."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ MOST_REPEATED = 10
 class Exclusions:
     """The tasks and task types of one job that each worker must not get.
 
-    `fitting_types` holds pairs of a task type and a platform on which its variables have values.
+    `fitting_types` holds pairs of a task type and a platform, if the variables in such tasks have
+    values on that platform.
     """
 
     def __init__(self) -> None:

@@ -177,7 +177,8 @@ class Failures(ManagerPart):
                 if not self._is_met_somewhere(job, confirmed):
                     return False
                 await self._proposer.propose(AddDeviceNeed(job=job.id, device=confirmed))
-            # Other workers may confirm the need, or be able to render the task.
+            # The need for other devices is not confirmed yet, so only this worker is kept from the
+            # job. Other workers may confirm the need, or be able to render the task.
             elif others or needs.unfit:
                 self._workers.files.record_decline(job, worker_id, str(error))
             else:
@@ -189,9 +190,14 @@ class Failures(ManagerPart):
         return True
 
     def _is_met_somewhere(self, job: Job, need: DeviceNeed) -> bool:
-        """Return whether the farm has a machine with more memory, or another Blender, if needed."""
+        """Return whether some machine has the larger memory or the other Blender in `need`.
+
+        A need for neither always counts as met.
+        """
         changed = job.with_device(join_device_needs(job.spec.device, need))
-        if need.unfit:  # If the job's Blender is unfit, the farm may choose another Blender.
+        # The job's chosen Blender cannot render the scene, so machines with any other Blender
+        # count, too.
+        if need.unfit:
             changed = changed.with_choice(None)
         return not (need.memory_over_mib or need.unfit) or any(
             can_render(changed, worker) for worker in self._live_state.workers.values()
@@ -200,10 +206,11 @@ class Failures(ManagerPart):
     def _is_unfit(
         self, worker: WorkerId, job: Job, need: DeviceNeed, others: set[WorkerId]
     ) -> bool:
-        """Return whether to give up a job's Blender, as no machine may have a better build.
+        """Return whether to choose another Blender for a job, as its own fails on this worker.
 
-        Once the job has frames, machines that are away count, too: with another Blender, all those
-        frames would have to be rendered again.
+        That is so unless another worker may have a build of that Blender that works. Once the job
+        has frames, machines that are away count, too: with another Blender, all those frames would
+        have to be rendered again.
         """
         reported = self._reported_needs.get(job.id, {})
         device = join_device_needs(job.spec.device, structs.replace(need, unfit=()))

@@ -42,7 +42,8 @@ from flamenco_p2p.wire.tasks import TaskUpdate
 
 _SEEN_EVERY_S: Final = 5.0
 _TASKS_AHEAD: Final = 4
-# The limit is short, as the worker waits for the answer to its report meanwhile.
+# Recording a completed task's files as the farm's may take only this long, as the worker waits for
+# the answer to its report meanwhile.
 _CLAIM_WITHIN_S: Final = 3.0
 
 
@@ -78,7 +79,8 @@ class FileProtection(_Protector):
     # This holds the states of each running task's files, as they were after the backup.
     _protected: dict[TaskKey, States] = field(default_factory=dict)
     _saved_last: set[TaskKey] = field(default_factory=set)
-    # Each worker has a lock, as it may give up waiting for a long backup and ask again.
+    # A lock for each worker keeps its backups from overlapping, as the worker may give up waiting
+    # for a long backup and ask again.
     _turns: defaultdict[WorkerId, asyncio.Lock] = field(
         default_factory=lambda: defaultdict(asyncio.Lock)
     )
@@ -190,7 +192,7 @@ class ProtectionStandIn(_Protector):
         return self._node is not None and stand_in(self._nodes()) == self._node
 
     def _risky_types(self, job_id: JobId) -> set[str]:
-        """Return the task types of a job that an awake worker could get that overwrites files."""
+        """Return a job's task types that could go to an awake worker without file protection."""
         if (job := self._live_state.jobs.get(job_id)) is None or not is_schedulable(job):
             return set()
         state = self._live_state

@@ -1,7 +1,8 @@
-"""Keeps the `SuspiciousFrames` of jobs up to date; `second_attempts` renders them again.
+"""Tracks the frames of jobs that look wrong; `second_attempts` renders them again.
 
-They follow from stored thumbnails and verdicts, so a new manager finds the same frames. Until the
-farm reaches the level `VERDICTS`, verdicts are not stored and are lost with the manager.
+These frames follow from stored thumbnails and from *verdicts*, which say which of two renderings is
+right. So a new manager finds the same frames. While the farm's tables are older than `VERDICTS`,
+verdicts are not stored and are lost with the manager.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ from flamenco_p2p.rules.frames.suspicious_frames import SeenFrame, SuspiciousFra
 from flamenco_p2p.rules.jobs.job_summary import RUNS_SCRIPT
 
 MAX_FRAMES: Final = 100_000
-"""At most this many frames, of 0.7 KB each, stay in memory. The job used last always stays."""
+"""Data on at most this many frames, 0.7 KB each, stays in memory; the last job used always does."""
 
 # A picture is a task, its frame number and that frame's thumbnail.
 Picture = tuple[TaskKey, int, bytes]
@@ -61,12 +62,15 @@ class FrameChecks(ManagerPart):
         """
         job = await self.of_job(task.job)
         found = task.no in job.tests and frame in job.frames and await self._reads.job(task.job)
-        # A test that people have repeated is newer than the full frame.
+        # The test is not late if the job has been requeued: people may have repeated the test,
+        # which is then newer than the full frame.
         return bool(found and found.epoch == FIRST_EPOCH)
 
     async def faults(self, job_id: JobId) -> dict[int, str]:
         job = await self.of_job(job_id)
-        job.learn(await self._history.verdicts(job_id))  # A merge may have brought more verdicts.
+        # Verdicts on frames that were rendered twice may have arrived from another part of a split
+        # farm.
+        job.learn(await self._history.verdicts(job_id))
         faults = dict(sorted(job.faults.items()))
         for verdict in filter(None, map(job.verdict, faults)):
             workers = map(self._live_state.named_worker, (verdict.first, verdict.second))
@@ -75,8 +79,8 @@ class FrameChecks(ManagerPart):
 
     def to_render_again(self, *, is_idle: bool) -> Iterator[tuple[TaskKey, int, SeenFrame]]:
         for job_id, job in list(self._jobs.items()):
-            # An old job may be loaded only because somebody has looked at it, and is not rendered
-            # again.
+            # An old job may be loaded only because somebody has looked at it. Its suspicious frames
+            # are not rendered again.
             if job_id in self._rendered or job_id in self._live_state.jobs:
                 for frame, seen in job.to_render_again(is_idle=is_idle):
                     yield TaskKey(job_id, seen.task), frame, seen

@@ -21,17 +21,21 @@ Freed = tuple[JobId, Sequence[int] | None]
 
 
 class FrameGates(ManagerPart):
-    """The gates of jobs that follow others frame by frame, read when a worker first needs them."""
+    """Tracks which tasks may start in jobs that follow other jobs frame by frame.
+
+    A *gate* decides that for one pair of jobs. It is read when a worker first needs it.
+    """
 
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
         # The outer key is the awaited job, and the inner key is the job that waits.
         self._gates: dict[JobId, dict[JobId, FrameGate]] = {}
-        # While a gate is read from the database, this collects events to replay afterwards.
+        # While two jobs' tasks are read from the database, this collects the events that must be
+        # applied to them afterwards.
         self._missed: list[events.Event] | None = None
 
     async def gates(self, job: Job) -> list[FrameGate] | None:
-        """Return the gates that a job's tasks must pass, one for each job that it waits for.
+        """Return a gate for each job that `job` waits for, which tells which tasks may start.
 
         Returns None if a job has changed meanwhile; the caller must ask again then. Calls must not
         overlap.
@@ -54,7 +58,7 @@ class FrameGates(ManagerPart):
             self.on_event(event)
 
     def on_event(self, event: events.Event) -> list[Freed]:
-        """Update the gates from an event, and return the tasks that may be able to start now."""
+        """Note an event, and return the tasks that may no longer wait for another job's frames."""
         if self._missed is not None:
             self._missed.append(event)
         if not self._gates:
@@ -78,7 +82,7 @@ class FrameGates(ManagerPart):
         return freed
 
     def _forget(self, job: JobId) -> list[Freed]:
-        """Forget all gates that involve a job, because its tasks or dependencies have changed."""
+        """Forget what a job awaits and what awaits it, as its tasks or dependencies changed."""
         opened = [*self._gates.pop(job, ())]
         opened += [job for gates in self._gates.values() if gates.pop(job, None) is not None]
         return [(one, None) for one in opened]

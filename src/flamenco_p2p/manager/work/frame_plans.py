@@ -1,6 +1,7 @@
-"""Tells the plans of jobs what workers report, and who is still at work; see `rules/plan`.
+"""Passes workers' timings and presence to each job's plan of which Blender renders which frame.
 
-Plans are only in memory. A new manager gives out frames in order until it has reports.
+See `rules/plan`. Plans are only in memory. A new manager gives out frames in order until it has
+reports.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ class FramePlans(ManagerPart):
     _raw_passes: RawPasses
 
     def report(self, lease: Claim, update: TaskUpdate) -> bool:
-        """Pass a worker's timings to the job's plan; return whether its batch ended early."""
+        """Pass a worker's timings to the job's plan; return whether it left frames unrendered."""
         queue = self._ready_tasks.queue_of(lease.task.job)
         is_result = update.task_status is TaskStatus.COMPLETED and not isinstance(lease, Range)
         if queue is None or not is_result:
@@ -60,11 +61,12 @@ class FramePlans(ManagerPart):
         claim = self._claims.last_of(worker, assignment.task)
         if queue is None or claim is None or isinstance(claim, Extra):
             return None
-        # The order is fixed once it is sent, as a worker restarts a reserved task whose order
-        # changes.
+        # The permission is fixed once it is sent, as a worker restarts a reserved task whose
+        # instructions change.
         if claim.scene_order is UNSET:
             is_on = self._settings.now.keep_scenes and await self._reads.level() >= KEPT_SCENES
-            # The kept scene may have caused the earlier failure.
+            # A retry prepares the scene anew, as reusing the prepared scene may have caused the
+            # failure.
             is_retry = claim.chosen is not None and claim.chosen.again
             epochs = assignment.epoch, *(one.epoch for one in assignment.batch)
             order = scene_order(queue.job, epochs, len(queue.frames.by_blender))
@@ -91,7 +93,10 @@ class FramePlans(ManagerPart):
 
 
 def _costs_of(update: TaskUpdate) -> BlenderCosts:
-    """Return the costs in a worker's report. Workers of 0.4.0 report only the cost of a jump."""
+    """Return the times that a worker has measured for its Blender.
+
+    Workers of version 0.4.0 report only what it costs to leave out frames or to go back.
+    """
     if update.jump:
         return BlenderCosts(left_out_s=update.jump.frame_s, restart_s=update.jump.restart_s)
     return update.costs or BlenderCosts()

@@ -28,7 +28,8 @@ from flamenco_p2p.wire.tasks import TaskUpdate
 @dataclass(eq=False)
 class HeldFrames(ManagerPart):
     _ready_tasks: ReadyTasks
-    # This counts the finished held frames of each job.
+    # For each job, this counts the finished frames that show the same picture as another frame, and
+    # so can be copied.
     finished: dict[JobId, int] = field(default_factory=dict)
 
     def order_for(self, worker: WorkerId, assignment: Assignment) -> HoldOrder | None:
@@ -40,8 +41,8 @@ class HeldFrames(ManagerPart):
         claim = self._claims.last_of(worker, assignment.task)
         if queue is None or claim is None or isinstance(claim, Extra):
             return None
-        # The order is fixed once it is sent, as a worker restarts a reserved task whose order
-        # changes.
+        # The permission to copy frames is fixed once it is sent, as a worker restarts a reserved
+        # task whose instructions change.
         if claim.hold_order is UNSET:
             epochs = assignment.epoch, *(one.epoch for one in assignment.batch)
             claim.hold_order = hold_order(queue.job, epochs, queue.holds.known)
@@ -61,7 +62,8 @@ class HeldFrames(ManagerPart):
                     queue.frames.own(claim.blender, Reason.HOLD, copies, clock.steady_s())
         did_copy = holds.does_copy(lease.worker)
         holds.add_result(lease.worker, lease.task.no, report)
-        # This worker has stopped copying, so it would have to render all its held frames alone.
+        # This worker no longer copies equal frames. The frames that were set aside for it to copy
+        # are released, as it would have to render them all alone.
         if did_copy and not holds.does_copy(lease.worker):
             queue.frames.forget(Reason.HOLD, worker=lease.worker)
             self._wake_ups.wake(WORK_AVAILABLE)

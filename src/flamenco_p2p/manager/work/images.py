@@ -35,7 +35,7 @@ _SPEEDS_KEPT_S: Final = 60.0
 @dataclass
 class _Image:
     range_times: dict[WorkerId, rules.RangeTimes] = field(default_factory=dict)
-    ended_s: float = 0.0  # This is when a machine last finished a range of the image.
+    ended_s: float = 0.0  # This is when a machine last finished its share of the image.
     wake_up: asyncio.TimerHandle | None = None
 
 
@@ -117,8 +117,8 @@ class Images(ManagerPart):
         faster = rules.count_faster(worker, idle, await self._recent_speeds())
         if faster < max(1, job.tally.ready):
             return False
-        # Only Blender knows whether a scene can be divided. If the slices have made files, it was
-        # divided.
+        # The slices have made files, so the image was divided after all. Only Blender knows whether
+        # a scene can be divided, so there is no earlier sign.
         if await self._files.dependency_outputs(key):
             return False
         self._begin_waiting(key)
@@ -136,7 +136,8 @@ class Images(ManagerPart):
         jobs, waiting = self._live_state.jobs, self._waiting_since
         self._waiting_since = {one: at_s for one, at_s in waiting.items() if one.job in jobs}
         self._waiting_since[key] = clock.steady_s()
-        # The times of the empty slices would wrongly keep other machines away.
+        # The image could not be divided, so its slices were empty. Their measured times are
+        # dropped, as they would wrongly keep other machines from the job.
         self._images.pop(key.job, None)
         self._wake_ups.wake(WORK_AVAILABLE)
         asyncio.get_running_loop().call_later(1.1 * PATIENCE_S, self._wake_ups.wake, WORK_AVAILABLE)

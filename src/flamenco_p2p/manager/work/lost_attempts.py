@@ -51,7 +51,7 @@ class LostAttempts(ManagerPart):
         return None
 
     async def mark_present(self, worker: WorkerId) -> None:
-        """Mark a worker that was given up as silent as awake, so that nobody has to wake it."""
+        """Mark a worker as awake again if its silence has given it the status `ERROR`."""
         if self._live_state.worker(worker).status is WorkerStatus.ERROR:
             await self._proposer.propose(SetWorkerStatus(worker=worker, status=WorkerStatus.AWAKE))
 

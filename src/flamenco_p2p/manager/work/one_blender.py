@@ -57,7 +57,7 @@ class OneBlender(ManagerPart):
         return job is None or can_render(job, worker)
 
     async def expected(self, worker: Worker, task: Task, job: Job) -> Job | None:
-        """Predict a job with its choice of Blender, as it will be when a worker gets this task.
+        """Return a job with the Blender that the farm would choose if a worker got this task.
 
         Returns None if the choice would exclude that worker.
         """

@@ -1,7 +1,7 @@
 """Tells workers when to save and use raw passes, and finds the machines that have them.
 
-See `rules/frames/raw_passes`. These owners follow from the results of earlier jobs, so a new
-manager finds the same owners.
+Raw passes are a render engine's lossless result; see `rules/frames/raw_passes`. Which machines have
+them follows from the results of earlier jobs, so a new manager finds the same machines.
 """
 
 from __future__ import annotations
@@ -40,8 +40,8 @@ class RawPasses(ManagerPart):
         claim = self._claims.last_of(worker, assignment.task)
         if queue is None or claim is None or isinstance(claim, Extra):
             return None
-        # The order is fixed once it is sent, as a worker restarts a reserved task whose order
-        # changes.
+        # The instruction on raw passes is fixed once it is sent, as a worker restarts a reserved
+        # task whose instructions change.
         if claim.pass_order is UNSET:
             claim.pass_order = await self._new_order(queue, claim, assignment)
         order = claim.pass_order
@@ -75,9 +75,10 @@ class RawPasses(ManagerPart):
         return PassOrder(names=tuple(names), submitted=submitted, checked=tuple(checked))
 
     async def find_owners(self, queue: Queue) -> None:
-        """Reserve each of a job's frames for the machine that has its raw passes, or must check it.
+        """Reserve a job's frames for the machines that have their raw passes.
 
-        Call this before any task of the job is chosen.
+        A frame that is rendered as a check is reserved for its machine, too. Call this before any
+        task of the job is chosen.
         """
         if queue.passes is not None:
             return

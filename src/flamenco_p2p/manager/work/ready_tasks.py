@@ -64,8 +64,8 @@ class ReadyTasks(ManagerPart):
         queues: Iterable[Queue] = self.queues_for(worker)
         blender = BlenderId(worker.id, is_beside=job is not None)
         last = self._queues.get(self._last_jobs.get(worker.id, JobId(b"")))
-        # A job whose picture the open Blender can copy goes first, as another job would close that
-        # Blender.
+        # The worker's last job goes first if its open Blender can copy a frame of that job instead
+        # of rendering it, as another job would close that Blender.
         if last and await last.can_copy(blender):
             queues = sorted(queues, key=lambda one: one is not last)
         if failed:
@@ -157,7 +157,8 @@ class ReadyTasks(ManagerPart):
         self._fair_queue.give_up(chosen.task)
         if (queue := self._queues.get(chosen.job)) is not None:
             queue.admit(chosen.type, [chosen.position])
-        self._wake_ups.wake(WORK_AVAILABLE)  # workers that asked meanwhile have missed it
+        # Workers that have asked meanwhile could not get this task, so they are woken.
+        self._wake_ups.wake(WORK_AVAILABLE)
 
     async def reject(self, chosen: Candidate, worker: WorkerId) -> RejectionReason:
         """Find out why the farm has refused an assignment, so that the choice is not repeated."""
@@ -169,8 +170,8 @@ class ReadyTasks(ManagerPart):
             if reason is RejectionReason.TASK:
                 self._fair_queue.give_up(chosen.task)
             else:
-                # Going through `Claims` reaches the present index, even if another term has begun
-                # meanwhile.
+                # This object may have been replaced by a change of manager meanwhile. `Claims`
+                # returns the task to its present successor.
                 self._claims.put_back(chosen)
         if (queue := self.queue_of(chosen.job)) is not None:
             queue.exclusions.exclude(chosen, worker, reason)

@@ -78,7 +78,7 @@ class SecondAttempt(Extra, eq=False, kw_only=True):
     overrides: Overrides
     doubtful: Frames  # Empty if the second attempt was begun because the first is slow.
     files: tuple[OutputFile, ...] = ()
-    # These are thumbnails by frame number.
+    # The keys are frame numbers, and the values are thumbnails.
     pictures: dict[int, bytes] = msgspec.field(default_factory=dict)
     result: TaskUpdate = TaskUpdate()  # This is the worker's report of the completion.
 
@@ -133,7 +133,8 @@ class SecondAttempts(ManagerPart):
         wanted = self._wanted(worker.id, is_idle=is_idle)
         if not wanted or await self._reads.level() < SECOND_ATTEMPTS:
             return None
-        # A job may have thousands of doubtful frames, so it is ruled out only once.
+        # A job that this worker cannot render is remembered, as it may have thousands of frames to
+        # render again.
         unsuitable: set[JobId] = set()
         for key, frames in wanted:
             details = None if key.job in unsuitable else await self._reads.task(key)
@@ -232,7 +233,7 @@ class SecondAttempts(ManagerPart):
             (await self._frame_checks.of_job(job)).given_up.update(frames)
 
     async def add_thumbnails(self, worker: WorkerId, pictures: Iterable[Picture]) -> None:
-        """Store and check thumbnails.
+        """Store thumbnails, and check whether their frames look wrong.
 
         Those of a second attempt are stored only if its result is used.
         """
@@ -298,15 +299,16 @@ class SecondAttempts(ManagerPart):
         if wrong:
             await self._use(second, said(why), blocked=first if first in job.bad_workers else None)
         else:
-            # This includes frames whose thumbnails have not arrived.
+            # None of these frames is rendered a third time, not even a frame whose second thumbnail
+            # has not arrived.
             job.given_up.update(second.doubtful)
         return True
 
     async def _only_one_with_errors(self, second: SecondAttempt) -> WorkerId | None:
-        """Return which of a task's two workers had errors, if the other had none in the whole job.
+        """Return which worker of a frame's two attempts had errors, if the other never had any.
 
-        The whole job counts because an open Blender may report a missing file only with its first
-        frame.
+        The other worker's errors in the whole job count, because an open Blender may report a
+        missing file only with its first frame.
         """
         job, attempts = second.task.job, await self._history.attempts(second.task)
         both = [(one.worker, one.completion) for one in attempts if one.epoch == second.epoch]

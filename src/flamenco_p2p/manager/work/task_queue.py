@@ -27,8 +27,9 @@ from flamenco_p2p.store.reads.farm import FarmReads
 class Queue:
     """The ready tasks of one job, from which workers take their next task.
 
-    `runs` and `doubted` are keyed by task type; `Wishes` explains `doubted`. `passes` is None until
-    the owners of raw passes have been read.
+    `runs` has the waiting tasks, and `doubted` the tasks that have failed while none has succeeded
+    (see `Wishes`); both are keyed by task type. `passes` is None until it has been read which
+    machines have the frames' raw passes.
     """
 
     def __init__(self, job: Job, reads: FarmReads, claims: Claims) -> None:
@@ -78,7 +79,8 @@ class Queue:
         Returns no tasks while the job may be broken, or its test frames are not approved yet.
         """
         await self.pending_pause()
-        # A batch could render frames that should wait for the approval.
+        # No batch is made while test frames await approval, as it could render later frames, nor
+        # while the scene may be broken.
         if self._may_pause or self.doubted:
             return []
         await self._load_ahead(task_type)
@@ -111,7 +113,8 @@ class Queue:
     def _may_start(self, task_type: str, choice: Choice) -> bool:
         """Return whether a chosen task may start now; if not, remove it from the waiting tasks.
 
-        A removed task comes back when its gate opens, or when the claim on it ends.
+        A removed task comes back when the frames or the approval that it waits for are there, or
+        when another worker gives it up.
         """
         no = choice.task[1]
         if not self._passes_gates(no):
@@ -142,7 +145,7 @@ class Queue:
         return self._windows[task_type]
 
     async def _load_ahead(self, task_type: str) -> None:
-        """Load enough tasks for a good choice.
+        """Load enough ready tasks from the database to choose the best one for a Blender.
 
         All tasks are loaded if those that suit one Blender may be far down the queue.
         """
@@ -175,8 +178,8 @@ class Queue:
     def add_ready(self, tasks: Sequence[tuple[str, int, int]]) -> None:
         """Add tasks that have become ready, each given as its type, priority and number.
 
-        More than a window of tasks are read from the database later instead, because a manager that
-        adds 100,000 tasks at once may miss its heartbeats.
+        If there are more than `task_window.WINDOW`, they are read from the database later instead,
+        because a manager that adds 100,000 tasks at once may miss its heartbeats.
         """
         is_refilling = any(one.is_refilling for one in self._windows.values())
         if len(tasks) > task_window.WINDOW and not is_refilling:
@@ -230,7 +233,7 @@ class Queue:
         return all(gate.allows(no) for gate in self.gates)
 
     def try_gates_again(self, numbers: Iterable[int] | None) -> None:
-        """Check again whether tasks that were set aside may start; None checks all of them."""
+        """Check again if tasks that await another job or an approval may start; None means all."""
         by_type = defaultdict[str, list[Position]](list)
         for no in list(self._gated) if numbers is None else numbers:
             if (gated := self._gated.pop(no, None)) is not None:

@@ -35,7 +35,8 @@ class Window:
     def push(self, position: Position) -> None:
         """Pass on a task that has become ready, unless a later `refill` will load it anyway."""
         if self._arrived_during_refill is not None:
-            # Only the running refill can tell whether this task lies within the loaded part.
+            # Tasks are being loaded right now. Only afterwards is it known whether this task lies
+            # within the loaded part.
             self._arrived_during_refill.append(position)
         elif self.reaches(position):
             self._admit([position])

@@ -45,7 +45,7 @@ class TaskTimeouts(ManagerPart):
                 await self._time_out(lease, why)
 
     def _running_leases(self) -> list[Claim]:
-        """Return all leases except those that are suspended because a person uses the machine."""
+        """Return all assigned attempts except those suspended while a person uses the machine."""
         return [one for one in self._claims.leases.values() if one.suspended_ms is None]
 
     async def running_tasks(self, now_ms: int) -> list[RunningTask]:
@@ -96,7 +96,8 @@ class TaskTimeouts(ManagerPart):
             is_evaluating=is_evaluating,
             stuck=estimates.suspicious_reason(
                 steps_done=lease.steps_done,
-                # Evaluating earlier frames has no usual duration.
+                # While Blender evaluates earlier frames to reach this one, the run time is ignored,
+                # as there is no usual duration to compare it with.
                 ran_ms=0 if is_evaluating else lease.seen_run_ms(now_ms),
                 silent_ms=silent_ms,
                 usual_ms=usual_ms,
@@ -133,9 +134,9 @@ class TaskTimeouts(ManagerPart):
         """Requeue tasks that are suspended on a machine in use, or whose node has ended.
 
         Another worker must render a suspended frame from the start, and nobody knows when the
-        machine will be free again. So the frame waits for as long as it has been rendered, which
-        costs at most twice the time of the better choice. It does not wait if the person at that
-        machine has a job for it.
+        machine will be free again. So the frame waits for as long as it has been rendered. That
+        costs at most twice the time of moving it at once or never, whichever would have been
+        better. It does not wait if the person at that machine has a job for it.
         """
         for lease in list(self._claims.leases.values()):
             try:
@@ -166,7 +167,10 @@ class TaskTimeouts(ManagerPart):
         return bool(free and free & await self._workers.untried(lease.task, lease.worker))
 
     async def _blocks_own_job(self, lease: Claim) -> bool:
-        """Return whether a suspended task keeps its machine from a job that lacks free workers."""
+        """Return whether a suspended task keeps its machine from a job of the person using it.
+
+        Only a job for which no other worker is free counts.
+        """
         state, capable = self._live_state, self._workers
         worker = state.workers.get(lease.worker)
         if worker is None or self._settings.now.is_paused:

@@ -48,7 +48,9 @@ class _Attempt(NamedTuple):
     worker: WorkerId
     task: TaskKey
     id: AttemptId | None
-    reserved_epoch: int = 0  # This is 0 unless the attempt was only reserved, and never assigned.
+    # For an attempt that was only reserved and never assigned, this is the task's epoch at the
+    # reservation. Otherwise it is 0.
+    reserved_epoch: int = 0
 
 
 @dataclass(eq=False)
@@ -68,10 +70,11 @@ class TaskUpdates(ManagerPart):
     async def report_without_lease(
         self, worker: WorkerId, key: TaskKey, update: wire.TaskUpdate, request: RequestId | None
     ) -> None:
-        """Accept finished work and last log lines of a task that was lost, or only reserved."""
+        """Accept results and last log lines of a task that a worker has lost or only reserved."""
         epoch = await self._reserved_epoch(worker, key, update.attempt_id)
         if update.task_status in (TaskStatus.COMPLETED, TaskStatus.FAILED) or update.files:
-            # The decision is refused if the worker never had the task, or it no longer counts.
+            # No check is needed here: the farm refuses the outcome if the worker never had the
+            # task, or if the attempt no longer counts.
             attempt = _Attempt(worker, key, update.attempt_id, epoch)
             await self._record_outcome(attempt, update, request)
         else:
@@ -83,9 +86,10 @@ class TaskUpdates(ManagerPart):
     async def _reserved_epoch(
         self, worker: WorkerId, key: TaskKey, attempt: AttemptId | None
     ) -> int:
-        """Return the epoch of an attempt that was only reserved, if its frames count; else 0.
+        """Return the task's epoch in which an attempt was reserved; 0 if it was ever assigned.
 
-        The worker may have rendered some before the job was paused, for example.
+        The result is also 0 for an attempt that was never reserved. A worker may render frames of a
+        reserved task that is then not assigned, for example because the job was paused.
         """
         if attempt is None or (found := await self._reads.task(key)) is None:
             return 0
@@ -127,8 +131,8 @@ class TaskUpdates(ManagerPart):
         if update.task_status is TaskStatus.COMPLETED:
             await self._complete(attempt, update)
             self._workers.probation.record_success(attempt.worker)
-            # Memory is learned only from a freshly opened file, as an open Blender keeps more data
-            # than a frame needs.
+            # A job's need for memory is learned only from a task that has freshly opened the
+            # .blend, as a Blender that stays open keeps more data than a frame needs.
             if not update.times or update.times.starting or update.times.reopening:
                 await self._learn_memory(attempt.task, completion_of(update).peak_bytes)
             return
@@ -149,10 +153,12 @@ class TaskUpdates(ManagerPart):
         worker, key, activity = attempt.worker, attempt.task, update.activity or ""
         job = self._live_state.jobs.get(key.job)
         cause = sentences.read_return_cause(update.cause, activity)
-        # Older workers name no cause for missing files. So a missing cause means "in use" only if
-        # the worker also reports its machine as unavailable.
+        # A task that is handed back without a cause may have given way to a person at the machine.
+        # But older workers also name no cause when they lack files, so the worker must report its
+        # machine as unavailable, too.
         gives_way = cause is None and self._live_state.availability_of(worker).reason
-        # The pause does not grow, since the shared drive can be mounted at any moment.
+        # A worker that cannot reach the shared drive is kept from the job only briefly each time,
+        # since the drive can be mounted at any moment.
         if job and cause is ReturnCause.NOT_SHARED:
             self._workers.files.record_decline(job, worker, activity, is_growing=False)
         elif job and job.spec.checkout and not gives_way:
@@ -192,7 +198,8 @@ class TaskUpdates(ManagerPart):
             )  # fmt: skip
             return
         await self._record_results(attempt, update)
-        # Older members can read the used memory only from a message that has no times appended.
+        # While the farm has older members, the task's times are not appended to its message, as
+        # those members could then not read the used memory from it.
         activity = message_of(update) if level >= TASK_TIMES else update.activity or ""
         await self._proposer.propose(
             jd.CompleteTask(

@@ -111,7 +111,8 @@ class CapableWorkers(ManagerPart):
             return False
         streak = self.probation.streak_of(worker)
         if not (streak.is_proven or streak.spans_jobs or job.id in streak.jobs):
-            # The worker has failed only one other job, and nobody has shown that the job is sound.
+            # The worker has failed tasks of only one other job, which may itself be broken. So it
+            # may work on this job.
             return False
         there = await self.available(job, task_type)
         failed = self.failed_jobs(worker)
@@ -119,7 +120,7 @@ class CapableWorkers(ManagerPart):
         return worker not in there and not may_try
 
     def failed_jobs(self, worker: WorkerId) -> Collection[JobId]:
-        """Return the jobs that a worker on probation has failed, and therefore tries last."""
+        """Return the jobs that a worker has failed, if it keeps failing. It tries them last."""
         streak = self.probation.streak_of(worker)
         return streak.jobs if streak.is_long else ()
 
@@ -181,7 +182,8 @@ class WorkerAvailability(ManagerPart):
         )
         self._update(worker, present, now_ms)
         if (extra := self._claims.extras.get(worker)) and extra.task in present.held:
-            # Suspended extra work would only occupy memory, and keep other machines from doing it.
+            # A suspended second attempt or test of a faster setting is ended. It would only occupy
+            # memory, and keep other machines from doing that work.
             self._claims.end(extra)
 
     def show_extra(self, worker: WorkerId) -> None:
@@ -238,7 +240,8 @@ class Probation(ManagerPart):
                 self._streaks.pop(worker.id, None)
                 self._restarted.discard(worker.id)
             case events.WorkerChanged(worker=worker, previous=previous):
-                # A person may have woken the worker, which gives it a fresh start.
+                # The worker's failures are read again, as a person may have woken it, which gives
+                # it a fresh start.
                 self._streaks.pop(worker.id, None)
                 if previous is not None and worker.status is WorkerStatus.STARTING:
                     # The worker has restarted, so its machine may have been repaired.
@@ -287,8 +290,8 @@ class Probation(ManagerPart):
 class _Declined(NamedTuple):
     """Records that a worker has handed back a task, and gets no task of that job until `until_s`.
 
-    `why` is the worker's message. `epoch` is the job's epoch at that time; the record ends with it,
-    as requeued tasks may not have the same obstacle.
+    `why` is the worker's message. `epoch` is the job's epoch at that time, so the record ends when
+    tasks of the job are requeued: these may not have the same obstacle.
     """
 
     epoch: int
@@ -303,7 +306,8 @@ class _Declined(NamedTuple):
 class _Needed(NamedTuple):
     """The nodes that hold the earlier results that a handed-back task needs.
 
-    The record applies while the job's epoch and its number of finished tasks equal `state`.
+    The record applies until a task of the job is requeued or finished. `state` has the job's epoch
+    and its number of finished tasks, to notice that.
     """
 
     state: tuple[int, int]
@@ -324,7 +328,7 @@ class FileLocations(ManagerPart):
         self.up: frozenset[NodeId] = frozenset()
 
     async def load(self) -> None:
-        """Load the present state. No events may arrive meanwhile."""
+        """Load which nodes have each job's files. No events may arrive meanwhile."""
         self.of_jobs = {}
         for job, node, how in await self._files.input_locations():
             self.of_jobs.setdefault(job, set()).update({node} if how else ())
@@ -396,8 +400,8 @@ class FileAvailability(ManagerPart):
         """
         before = self._declined.get((job.id, worker)) if is_growing else None
         pause_s = FIRST_BACKOFF_S if before is None else min(2 * before.backoff_s, MAX_BACKOFF_S)
-        # A retry is useless until the nodes with the needed results return, which ends the pause
-        # anyway.
+        # The longest pause is used, as a retry is useless until the nodes with the needed results
+        # return. Their return ends the pause anyway.
         if self._missing_holders(job):
             pause_s = MAX_BACKOFF_S
         until_s = clock.steady_s() + pause_s
@@ -467,7 +471,8 @@ class FileAvailability(ManagerPart):
         text = f"{step} needs earlier results, but {self._named(off)} cannot be reached."
         checkout, after_ms = job.spec.checkout, self._settings.now.lost_after_ms
         is_undelivered = checkout is not None and checkout.submitting_node not in off
-        # A job with dependencies may lack another job's results, so it gets no such promise.
+        # The promise to render the results again is not made for a job with dependencies, as the
+        # missing results may be another job's.
         if after_ms and is_undelivered and not job.conditions.after:
             text += f" After {describe_duration(after_ms)} of absence, they are rendered again."
         return text

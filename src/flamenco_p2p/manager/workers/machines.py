@@ -30,12 +30,13 @@ TEMPORARY_SILENCE_MS = 600_000
 class Machines(ManagerPart):
     def __init__(self, context: ManagerContext) -> None:
         super().__init__(context)
-        # This maps removed nodes to the running copies of their data folders that were already
-        # handled.
+        # This maps each former node to the node that now runs on a copy of its data folder, for the
+        # pairs that were already handled.
         self._settled: dict[NodeId | None, NodeId] = {}
         # These workers looked like duplicates at the last check.
         self._duplicates: set[WorkerId] = set()
-        # The lock had not admitted these machines at the last check.
+        # At the last check, these machines were recorded although the locked farm had not admitted
+        # them.
         self._strangers: list[NodeView] = []
 
     async def forget(self, node: NodeId, *, lose_results: bool = False) -> None:
@@ -66,7 +67,8 @@ class Machines(ManagerPart):
         """Store what a machine does when the queue is done. Raises `Conflict`."""
         if all(one.id != node for one in self._nodes()):
             raise Conflict("The farm does not know this machine yet.", remedy="Try again.")
-        # The machine may be about to sleep, and must not be given up as silent for that.
+        # The machine may be about to sleep. Its workers count as seen now, so that they are not
+        # marked as failed for their silence.
         for worker in self._workers_of(node):
             self._live_state.mark_seen(worker.id, clock.now_ms())
         text = msgspec.json.encode(plan).decode()
@@ -81,9 +83,10 @@ class Machines(ManagerPart):
             await self._forget(views[node])
 
     async def forget_unadmitted(self) -> None:
-        """Remove the recorded machines that the farm's lock has not admitted.
+        """Remove the machines that are recorded although the locked farm has not admitted them.
 
-        They come from a newcomer's former farm, and a later lock would otherwise let them in.
+        Their records come from the former farm of a machine that has joined. If the farm were
+        locked anew, they would otherwise be admitted.
         """
         for view in await self._unadmitted():
             await self._forget(view)
@@ -91,8 +94,8 @@ class Machines(ManagerPart):
     async def _unadmitted(self) -> list[NodeView]:
         _, known, _ = await self._reads.identity()
         access = parse_access(await self._reads.settings())
-        # The manager always counts as admitted: a removed machine manages its own farm with a new
-        # key until it has returned.
+        # The manager always counts as admitted. A machine that was removed from a farm has a new
+        # key, and manages its copy of that farm alone until it is let in again.
         leader_keys = (one.public_key for one in self._nodes() if one.role == "leader")
         keys = {*access.machines, *leader_keys}
         return [
@@ -171,7 +174,7 @@ class Machines(ManagerPart):
             await asyncio.gather(*map(self._proposer.propose, removals))
 
     async def check(self) -> None:
-        """Let reinstalled machines replace their old entries, and remove duplicates and strangers.
+        """Replace reinstalled machines' old entries; remove duplicate and unadmitted ones.
 
         A reinstalled machine takes over the tags and the sleep schedule of its old entry.
         """
@@ -186,8 +189,8 @@ class Machines(ManagerPart):
                 await self.forget(old)
         await self._name_successors()
         await self._remove_duplicates()
-        # A machine is removed only at its second check, since in a merge its row may arrive before
-        # the row that admits it.
+        # An unadmitted machine is removed only at the second check. When the parts of a split farm
+        # merge, its row may arrive before the row that admits it.
         before, self._strangers = self._strangers, await self._unadmitted()
         for view in (one for one in self._strangers if one in before):
             await self._forget(view)

@@ -24,7 +24,8 @@ from flamenco_p2p.rules.workers.presence import AWAY_STATUSES, absence_of
 from flamenco_p2p.system.background import FailureLog
 
 LOOK_INTERVAL_S: Final = 1.0
-# This instant precedes every attempt's start, so that none of the attempt's time counts as work.
+# A worker that has not reported since this node started counts as absent since this instant. It
+# precedes every attempt's start, so none of the attempt's time counts as work.
 _LONG_AGO_MS: Final = 1
 
 MAX_ENTRIES: Final = 400  # The history of each worker keeps this many changes of status.
@@ -46,7 +47,8 @@ class PresenceWatch(ManagerPart):
             began_s = clock.steady_s()
             await clock.aligned_sleep(LOOK_INTERVAL_S)
             if clock.steady_s() - began_s > 2 * LOOK_INTERVAL_S:
-                # This process has stood still, and has not read the other nodes' messages yet.
+                # This process was stalled, and has not read the other nodes' messages yet. They
+                # would wrongly seem silent.
                 continue
             with failures:
                 self.look(clock.now_ms())
@@ -77,7 +79,7 @@ class PresenceWatch(ManagerPart):
         self._show({id_: absence for id_, absence in found.items() if absence is not None})
 
     def receive(self, absent: Mapping[WorkerId, Absence] | None) -> None:
-        """Take over the manager's list of absent workers; None if it is too old to send one."""
+        """Adopt the manager's list of absent workers; None if its version sends no such list."""
         self._is_told = absent is not None
         if absent is not None:
             self._show(absent)
@@ -180,7 +182,8 @@ class WorkerHistory:
 
     def _add_entry(self, worker: WorkerId, status: WorkerStatus) -> None:
         if worker in self._live_state.absent and status not in AWAY:
-            # The stored status will say the same once the timeout has passed.
+            # An absent worker is recorded as such at once. Its stored status will follow when its
+            # timeout has passed.
             status = WorkerStatus.ERROR
         entries = self._entries.setdefault(worker, deque(maxlen=MAX_ENTRIES))
         if not entries or entries[-1].status is not status:

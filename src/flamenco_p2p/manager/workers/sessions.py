@@ -64,8 +64,8 @@ class WorkerSessions(ManagerPart):
                     heard_ms=self._last_heard(worker, now_ms - silent_ms),
                 )
             )
-            # Members of version 0.1.0 drop a pending status request with this decision, so it is
-            # repeated.
+            # On members of version 0.1.0, marking a worker as failed drops a pending request for
+            # another status. So that request is made again.
             requested, after = worker.requested, self._live_state.workers.get(worker.id)
             if requested and not is_shutting_down(worker) and after and not after.requested:
                 await self._sleep_scheduler.request_status(worker.id, requested)

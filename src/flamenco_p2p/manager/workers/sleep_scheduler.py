@@ -111,10 +111,10 @@ class SleepScheduler(ManagerPart):
     async def repeat_missed_request(
         self, worker_id: WorkerId, wanted: StatusRequest | None
     ) -> None:
-        """Make the schedule's request that was still due when a worker reported or signed off.
+        """Request the status that a worker's schedule wanted before it reported or signed off.
 
-        The report dates an earlier request to the present, so the schedule's request would no
-        longer seem due.
+        The report moves the time of the worker's last status request to the present, so the
+        schedule's request would otherwise no longer seem due.
         """
         worker = self._live_state.workers.get(worker_id)
         if wanted and worker and worker.status != wanted.status and not is_shutting_down(worker):
@@ -153,7 +153,6 @@ class SleepScheduler(ManagerPart):
                 if period.status is WorkerStatus.ASLEEP:
                     night = InactivePeriod(worker.id, begin_ms, end_ms, asleep=True)
                     if nights and (nights[-1].worker, nights[-1].end_ms) == (worker.id, begin_ms):
-                        # This period continues the previous one, so the two are joined.
                         night = nights.pop()._replace(end_ms=end_ms)
                     nights.append(night)
                 begin_ms = end_ms
@@ -259,12 +258,14 @@ class MachineWaker(ManagerPart):
         """Show which machines sleep and can be woken, in place of their last reported reasons."""
         for worker_id in [one for one in self._reasons if one not in asleep]:
             before = self._reasons.pop(worker_id)
-            # If the worker no longer shows as asleep, it has reported since, and that report stays.
+            # The earlier reason why the worker is unavailable is restored, unless the worker has
+            # reported a new one, and so no longer shows as asleep.
             if self._live_state.availability_of(worker_id).is_asleep:
                 self._workers.use.set_reason(worker_id, before)
         for worker_id in asleep:
             present = self._live_state.availability_of(worker_id)
-            # The shown reason may come from another manager, or from a newer report.
+            # The shown reason is saved and replaced if this manager has not done so yet, or if the
+            # worker has reported a new reason since.
             if worker_id not in self._reasons or not present.is_asleep:
                 self._reasons[worker_id] = present.reason
                 self._workers.use.set_reason(worker_id, WAKES_WHEN_NEEDED, is_asleep=True)

@@ -1,1 +1,1 @@
-"""Prove which frames two versions of a .blend have in common, from the files' inventories."""
+"""Prove which frames two versions of a .blend have in common, from digests and F-curves."""

@@ -17,8 +17,8 @@ from flamenco_p2p.rules.changes.curves import ALWAYS, Span, constant, differing_
 from flamenco_p2p.rules.changes.inventories import Block, Curve, Inventory
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 
-# A version maps a key to the inventory of each of its files. This is the key of the main .blend.
-# A library has the same key in both versions.
+# A `Version` of a shot has the inventories of its .blend files, each under a key. This is the key
+# of the main .blend. A linked library has the same key in both compared versions.
 MAIN: Final = ""
 Version = Mapping[str, Inventory]
 _Place = tuple[str, str]  # A place is the key of a file and the key of a data-block in that file.
@@ -29,8 +29,8 @@ _ENGINES: Final = ("cycles", "eevee", "workbench")
 class Changes(NamedTuple):
     """The result of comparing two versions of a shot.
 
-    `frames` lists the frames that are not proved to be the same. If a limit of the proof makes all
-    frames count as changed, `obstacle` names that limit.
+    `frames` lists the frames that are not proved to be the same. If a feature of the scene that
+    cannot be analysed makes all frames count as changed, `obstacle` names that feature.
 
     `named` lists the differences that matter for pictures. `besides` lists the differences that
     change no picture, but do change other results of the job, such as its video. `hears` is true
@@ -170,7 +170,8 @@ class _Shot:
         self._linkable: dict[str, list[_Place]] = defaultdict(list)
         for file in version.keys() - {MAIN}:
             for key, block in version[file].blocks.items():
-                # Links are matched by name alone. An extra match can only add changed frames.
+                # Linked data-blocks are found in libraries by their name alone. A wrong match is
+                # harmless, as it can only make more frames count as changed.
                 if not block.is_linked:
                     self._linkable[block.name].append((file, key))
         main = version[MAIN]
@@ -189,7 +190,8 @@ class _Shot:
             if inventories.REACHING.search(name) and value is not False:
                 shutter = value if isinstance(value, (int, float)) else math.inf
                 self.reach = max(self.reach, 1, shutter, *(s.shutter for s in scenes.values()))
-        # Drivers read other scenes in their saved state, so their range and current frame count.
+        # Drivers read other scenes in their saved state, so the frame range and the current frame
+        # of those scenes are compared, too.
         others = {
             place: (one.frames, one.current_frame, self.blocks[place].overwritten)
             for place, one in scenes.items()

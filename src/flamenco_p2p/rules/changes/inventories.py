@@ -11,7 +11,8 @@ from msgspec import Struct
 from flamenco_p2p.farm.notices import Notice
 
 FORMAT: Final = 6  # Raise this number whenever a change gives the same .blend another inventory.
-# The proof has been checked against the fields of these versions of Blender (503 is 5.3).
+# The comparison of .blend files has been checked against the data fields of this range of Blender
+# versions (503 is 5.3).
 FIRST_BLENDER, LAST_BLENDER = 500, 503
 KEY: Final = struct.Struct("<6f2B3f")
 """A packed keyframe: time and value of its left handle, point and right handle, followed by its
@@ -23,8 +24,10 @@ RELIED_ON: Final = re.compile(
     r"use_freestyle|denoiser|attribute_(name|type)|timeline_markers|\w*texspace\w*|dimensions|"
     r"matrix_\w+|use_pixel_jitter)\b"
 )
-"""Matches properties whose stored values the proof relies on. The proof fails if a keyframe or an
-override sets such a property."""
+"""Matches properties that the comparison of two .blend files assumes to keep their stored values.
+
+If a keyframe or an override sets such a property, frames cannot be proved to be unchanged.
+"""
 REACHING: Final = re.compile(r"motion_blur|use_pass_vector|denoising_store_")
 _QUOTED: Final = re.compile(r"""(["'])(?:\\.|(?!\1).)*\1""")
 
@@ -51,11 +54,11 @@ class Curve(Struct, frozen=True, array_like=True):
 class Block(Struct, frozen=True, array_like=True):
     """The summary of one data-block in an inventory.
 
-    `digest` covers everything that may affect a picture, except `values` and `actions`. `uses`
-    has the keys of the data-blocks that this block points to. `values` maps the paths of some
+    `digest` covers everything that may affect a picture, except `values` and `actions`. `uses` has
+    the keys of the data-blocks that this block points to. `values` maps the paths of some
     properties, such as the location, to their stored values. `actions` has the indexes, in
-    `Inventory.actions`, of the actions that the block plays unmodified. `limits` lists the
-    features of the block that restrict the proof.
+    `Inventory.actions`, of the actions that the block plays unmodified. `limits` lists the features
+    of the block that keep frames from being proved unchanged.
     """
 
     name: str  # The name begins with two letters for the type, as in OBCube.
@@ -71,7 +74,7 @@ class Block(Struct, frozen=True, array_like=True):
 
 
 class Scene(Struct, frozen=True):
-    """The settings of a scene that are compared apart from the digest of its data-block.
+    """The settings of a scene that are compared one by one, and not by its data-block's digest.
 
     `reach` says how many frames before and after its own time a picture depends on, for example
     through motion blur.
@@ -89,8 +92,8 @@ class Scene(Struct, frozen=True):
 class Inventory(Struct, frozen=True):
     """Everything that is kept of one .blend to compare it with another version.
 
-    `content` is a digest of the whole file. `limit` names a feature that restricts the proof for
-    the whole file, such as a registered script.
+    `content` is a digest of the whole file. `limit` names a feature of the whole file that keeps
+    frames from being proved unchanged, such as a registered script.
     """
 
     format: int
@@ -102,4 +105,6 @@ class Inventory(Struct, frozen=True):
     scenes: dict[str, Scene] = {}
     actions: list[dict[str, Curve]] = []
     limit: Notice | None = None
-    variants: str = ""  # This is the key of the text block in which the add-on stores variants.
+    # This is the key of the text block in which the add-on stores variants, which are named sets of
+    # overrides.
+    variants: str = ""

@@ -1,1 +1,1 @@
-"""Rules for nodes: which may join, which vote, how rows of two branches are merged."""
+"""Rules for nodes: which may join, which vote, and how the data of a split farm is merged."""
