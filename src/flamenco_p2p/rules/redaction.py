@@ -14,7 +14,7 @@ from typing import Final
 _GENERIC_NAMES: Final = frozenset(
     {"admin", "administrator", "blender", "localhost", "node", "render", "root", "user"}
 )
-"""Common names of users and machines; they identify nobody, and the report uses these words."""
+"""These names of users and machines stay in a report: they are ordinary words."""
 _HOME_FOLDERS: Final = re.compile(r"(?i)(?:\b[a-z]:)?[\\/]+(?:users|home)[\\/]+[^\\/\s:\"'”]+")
 _SECRET: Final = re.compile(r"(?i)(?<![0-9a-z])[0-9a-f]{32,}(?![0-9a-z])")
 _IPV4: Final = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?!\w|\.\d)")
@@ -26,8 +26,6 @@ _MAC_ADDRESS: Final = re.compile(r"(?i)[0-9a-f]{2}(:[0-9a-f]{2}){5}")
 
 @dataclass(frozen=True, slots=True)
 class Redactions:
-    """Private folders and names, with their replacements."""
-
     folders: Mapping[str, str]
     names: Mapping[str, str]
 

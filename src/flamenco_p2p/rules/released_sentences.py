@@ -61,7 +61,7 @@ def shown_activity(activity: str) -> str:
 
 
 def follows_failure(code: str, remedy: str) -> bool:
-    """Return whether a reason says that an earlier job has failed, was canceled or deleted."""
+    """Return whether a job's reason for waiting is a failed, canceled or deleted earlier job."""
     has_cause = code in (Code.AFTER, Code.NOT_BEFORE) and remedy.startswith(("Requeue", "Restore"))
     return has_cause or code == Code.HELD_UP
 
@@ -77,7 +77,7 @@ def read_availability(sent: Availability) -> Availability:
 
 
 def stops_requests(what: str) -> bool:
-    """Return whether an entry of the journal says that the provider is no longer called."""
+    """Return whether a journal entry says that the farm has stopped asking for more machines."""
     return what.startswith(REQUESTS_STOPPED)
 
 
@@ -208,7 +208,7 @@ _MAYBE_WRONG: Final = "Frames may look wrong."
 _MISSING_FILE: Final = re.compile(rf"[^.]* is missing: (.+?)\. {re.escape(_MAYBE_INCOMPLETE)}")
 _GB: Final = 1e9
 _BEGINNING: Final = re.compile(r"Completed(?: with up to [0-9.]+ GB of memory)?")
-# Nine digits are the limit, as so many gigabytes still fit into the log.
+# A number has at most nine digits, so that even as gigabytes it fits an integer in the farm's log.
 _NUMBER: Final = r"([0-9]{1,9}\.[0-9]+)"
 _MESSAGE: Final = re.compile(
     rf"Completed(?: with up to {_NUMBER} GB of memory)?"

@@ -19,10 +19,10 @@ class Package(NamedTuple):
 
 
 def next_to_bring(program: str, find: Callable[[str], Package | None]) -> Requirement | None:
-    """Return the next package that an update must bring along; None if all are there.
+    """Return the next package that an update must install in its own folder; None if none is left.
 
-    Direct and indirect requirements of `program` count. If an installed package rejects the version
-    of a brought package, the installed one has to be brought, too. Raises `ValueError`.
+    Direct and indirect requirements of `program` count. If a package outside that folder rejects
+    the version of a package in it, the former must be installed there, too. Raises `ValueError`.
     """
     first = Requirement(program)
     waiting, checked = [(first, first)], set()

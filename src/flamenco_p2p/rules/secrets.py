@@ -91,7 +91,7 @@ class Secrets:
     def __init__(self, secrets: Iterable[str], access: Access) -> None:
         forms = {form for secret in secrets for form in (secret, unquote(secret))}
         self._secrets = sorted(filter(_is_distinct, forms), key=len, reverse=True)
-        # Parts of these are masked, too, where a line was cut.
+        # Where output was cut in the middle of one of these secrets, its fragment is masked, too.
         self._unique = [one for one in self._secrets if "://" not in one]
         self._access = access
 
@@ -99,10 +99,11 @@ class Secrets:
         return Secrets((*self._secrets, secret), self._access)
 
     def mask(self, text: str, *, follows_cut: bool = True) -> str:
-        """Mask the secrets in a piece of output, and their parts where the output was cut.
+        """Mask the secrets in a piece of output, and their fragments where the output was cut.
 
-        No piece waits for the next one, which may come much later, or go to another manager.
-        `follows_cut` says that the text may continue an earlier piece.
+        A piece is not held back until the next one completes a secret, since the next one may come
+        much later, or go to another manager. `follows_cut` says that the text may continue an
+        earlier piece.
         """
         for secret in self._secrets:
             text = text.replace(secret, MASK)

@@ -120,7 +120,7 @@ class FarmState:
     def __init__(self, path: Path) -> None:
         self.db = open_tables(path)
         with closed_on_error(self.db):
-            self.base = load_metadata(self.db)  # This says up to which log entry the rows go.
+            self.base = load_metadata(self.db)  # It names the last log entry that was applied.
             self.last_hlc: int = meta_value(self.db, "last_hlc") or 0
         self._work = UnitOfWork(self.db)
         self.hash_requested = False
@@ -228,8 +228,8 @@ class FarmState:
         name, submitter = self.db.execute(FARM["name_of"], (action.about,)).fetchone() or ("", "")
         id_ = work.stamp
         if action.deed == "to-look-at" and work.level >= ONE_TEST_ENTRY:
-            # All parts of a split farm derive the same stamp for the pause after test frames, so a
-            # merge leaves only one journal entry about it.
+            # All parts of a split farm give the same id to the entry that says that a job's test
+            # frames are ready. So the journal has that entry only once after they have merged.
             id_ = action.about + work.job(JobId(action.about)).stamp_of("desired")
         work.insert(
             schema.JournalEntries, "IGNORE", id=id_, hlc=work.time, place=asker.place,
@@ -313,7 +313,6 @@ def save_metadata(db: sqlite3.Connection, base: SnapshotMetadata, known: Snapsho
 
 
 def _with_index(base: SnapshotMetadata, index: int) -> SnapshotMetadata:
-    """Return a copy of the metadata that ends at another log index."""
     if not base.segments:
         return replace(base, index=index)
     newest = replace(base.segments[-1], last=index)

@@ -15,7 +15,7 @@ from flamenco_p2p.farm.levels import FIRST_LEVEL
 from flamenco_p2p.rules.cluster.row_merge import MergeRule, Row, greatest
 
 EARLY_LEVEL: Final = 9
-"""The columns up to this level always exist, because released versions add them at their start.
+"""The columns up to this level always exist, because released versions add them when they start.
 
 Until the farm reaches the level of such a column, it is neither sent nor hashed. Later columns are
 added only when the level rises, so that an older version can still open the file after a rollback,
@@ -36,8 +36,8 @@ class Clock(Enum):
     STAMP = auto()
     HLC = auto()
     MS = auto()
-    # The column holds milliseconds, and only the latest of a row's columns of this kind takes
-    # effect. So limiting these times must keep their order.
+    # The column holds milliseconds. A row has several such columns, such as the times of a job's
+    # start and failure, and the latest one decides. So a merge that limits them keeps their order.
     ROUND = auto()
 
 

@@ -44,7 +44,6 @@ class FlamencoDatabase:
         self.damage: list[str] = []
 
     def has(self, table: str) -> bool:
-        """Return whether a table exists. Older versions of Flamenco lack some tables."""
         return table in self._tables
 
     def rows(self, table: str) -> list[Row]:

@@ -45,7 +45,7 @@ class IntegrityCheck:
                 return
 
     async def check_if_due(self, now_s: float) -> bool:
-        """Check the database if a check is due; return whether it has damage that stays."""
+        """Check the database if a check is due; return whether it is damaged beyond repair."""
         if self._last_check_s is not None:
             period_s = self.period_ms() / 1000
             if not period_s or now_s - self._last_check_s < period_s:

@@ -131,7 +131,7 @@ def collect_changes(
     """Yield payloads with everything that has changed after the log index `known`.
 
     The database must not change meanwhile, so `db` must be in a read transaction, or its log must
-    be sealed. A payload is larger than `most_bytes` only if a single row is.
+    accept no more entries. A payload is larger than `most_bytes` only if a single row is.
     """
     changed = (row for table in TABLES if table != "requests" for row in _rows(db, table, known))
     yield from _payloads(changed, most_bytes)

@@ -124,7 +124,7 @@ class RaftLog:
 
     @property
     def hard(self) -> HardState | None:
-        """The durable hard state; None on a new node."""
+        """The term and vote that are stored on the disk; None on a new node."""
         return self._header.hard
 
     @property

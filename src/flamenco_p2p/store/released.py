@@ -77,7 +77,7 @@ This version never reads them, and level 15 drops them.
 
 
 def cause_of(activity: str) -> Cause:
-    """Return the code that level 10 stores for an activity, which older rows have as a sentence."""
+    """Return the value of the column `cause` for an older row, which has it only as a sentence."""
     return stored_cause(sentences.read_cause(activity), TYPED_FIELDS)
 
 
@@ -206,7 +206,7 @@ def query_at(level: int, sql: str) -> str:
         sql = sql.replace("attempts.cause", "''")
     if level < ROLES:
         sql = sql.replace("tasks.role", task_roles.ROLE).replace("tasks.frames", task_roles.FRAMES)
-    # Below this level, a request that left the overrides as they were also counts as a change.
+    # Older tables only say when the overrides were last set, even if that did not change them.
     if level < OUTDATED_RESULTS:
         sql = sql.replace("attempts.overridden_ms <> jobs.overridden_ms", "done < overrides_stamp")
     if level < TYPED_FIELDS:

@@ -121,7 +121,7 @@ class LoadedRow(Table):
         execute(db, statement(self.TABLE, self.level, names), vars(self))
 
     def _record(self, kind: type[RecordT], **others: object) -> RecordT:
-        """Return a record with the row's fields of the same names, and with these values."""
+        """Build a `kind` from `others`, and from the row's fields of the same names."""
         values = vars(self)
         for name in shared_fields(self.TABLE, kind.__struct_fields__):
             if name not in others:
@@ -193,7 +193,7 @@ class JobRow(schema.Jobs, LoadedRow):
         self, activity: str, cause: Cause | UnsetType = Cause.OTHER, error: Notice | None = None
     ) -> None:
         if self.level < TYPED_FIELDS:
-            # The cause is not stored at this level, so derive it as loading the row will.
+            # Older tables do not store the cause, so derive it from the sentence, as loading does.
             cause = released.cause_of(activity)
         self.activity, self.error = activity, error if self.level >= CAUSES else None
         self.cause = released.stored_cause(cause or Cause.OTHER, self.level)
@@ -229,8 +229,8 @@ class JobRow(schema.Jobs, LoadedRow):
             id_ = job_end_id(self.id, self.since, action)
             if (entry := db.execute(FARM["place_of"], (id_,)).fetchone()) is not None:
                 return int(entry[0]) >> 16
-            # Another part of a split farm may have completed the job without knowing that it was
-            # resumed. Its journal entry then has another id.
+            # The entry's id contains `since`. It is not found if another part of a split farm has
+            # completed the job without knowing that it was resumed.
             if self.status is JobStatus.COMPLETED and self.since > 1:
                 (completed_ms,) = db.execute(JOBS["completed_ms"], (self.id,)).fetchone()
                 return completed_ms or self.updated_ms
@@ -288,7 +288,7 @@ class TaskRow(schema.Tasks, LoadedRow):
         self.activity, self.repeats_test = activity, cause is Cause.TEST_REPEATED
 
     def begin_round(self, now_ms: int) -> None:
-        """Start a new round of the task, so that its earlier result no longer counts."""
+        """Date the task's last requeue to now, so that its earlier result no longer counts."""
         self.since = max(now_ms, self.since + 1, self.stopped)
 
     def is_untried(self) -> bool:
@@ -303,7 +303,7 @@ class TaskRow(schema.Tasks, LoadedRow):
         return bool(db.execute(TASKS["has_failed"], (*self.key, worker, self.epoch)).fetchone())
 
     def tally_key(self) -> str:
-        """Return the name of the job's count that includes this task.
+        """Return which of the job's task counts includes this task, such as "ready" or "done".
 
         Returns "" if the task waits for other tasks.
         """

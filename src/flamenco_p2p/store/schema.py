@@ -196,7 +196,7 @@ class Jobs(Table, table="jobs"):
     time_zone = _submission.field(TEXT)
     shaman_checkout_id = _submission.field(TEXT)
 
-    blender = f.merged(SERIES, smallest)  # This series has saved the job's .blend file.
+    blender = f.merged(SERIES, smallest)  # This version of Blender has saved the job's .blend.
     device = f.joined(DEVICE, join_device_needs, level=10)
     chosen_blender = f.joined(CHOSEN, later_choice, level=10)
     checkout: Checkout | None = f.merged(f.json_text(Checkout, None), smallest)
@@ -207,7 +207,8 @@ class Jobs(Table, table="jobs"):
     confirmed: DesiredState | None = f.register(f.json_text(DesiredState, None), level=15)
     _of_set = Group(greatest)
     of_set: JobStatus | None = f.register(f.json_text(JobStatus, None), level=15, group=_of_set)
-    # This counts the set's jobs that were known where the request to the set was made.
+    # This is how many jobs the set had when `of_set` was requested. After a merge, it shows whether
+    # the rows of all these jobs have arrived.
     reached = _of_set.field(INTEGER, level=15)
     priority = f.register(INTEGER)
     worker_tag = f.register(f.optional(TAG))
@@ -227,7 +228,8 @@ class Jobs(Table, table="jobs"):
     held_frames = f.merged(INTEGER, greatest, level=12)
     # This is when the job's overrides got their present values.
     overridden_ms = _overrides.field(TIME, level=13)
-    # True if the job's image could not be divided, so that its slices have made nothing.
+    # True if Blender could not divide the job's image between machines, so that the tasks for its
+    # parts have made nothing.
     undivided = f.merged(FLAG, greatest, level=14)
 
     warnings: tuple[str, ...] = f.merged(f.json_text(tuple[str, ...], ()), greatest, level=8)
@@ -245,19 +247,20 @@ class Jobs(Table, table="jobs"):
     version = f.merged(f.optional(INTEGER), smallest, level=17)
     complete = f.merged(FLAG, greatest)  # True once all tasks of the job are stored.
     delete_requested_ms = f.merged(f.optional(TIME), smallest)
-    epoch = f.merged(EPOCH, greatest)  # This is the highest epoch in use in the job.
+    epoch = f.merged(EPOCH, greatest)  # Each requeue or retry of tasks raises this number.
     requeued = f.merged(EPOCH, greatest)  # In this epoch the whole job was last requeued.
     # In this epoch the job's frames were last restarted with fewer samples.
     restarted = f.merged(INTEGER, greatest, level=15)
     # This is when all tasks of the job were last requeued at once.
     rerun_ms = f.merged(TIME, greatest, level=15)
-    # Work began in this epoch. The job counts as started unless `requeued` is later.
+    # This is the value that `requeued` had when a task was last assigned. The job counts as started
+    # unless `requeued` has risen since.
     started = f.merged(INTEGER, greatest)
     # `given_up` is when the job failed, and `since` when people last asked it to run. Below level
     # 8, both hold epochs instead of times.
     given_up = f.merged(f.ROUND, greatest)
     since = f.merged(replace(f.ROUND, default=1), greatest)
-    # The job's failure in this epoch needs no more attention.
+    # If this equals `epoch`, the job's failure was dismissed and needs no more attention.
     dismissed = f.merged(INTEGER, greatest, level=9)
 
     _last_change = Group(greatest)
@@ -321,7 +324,7 @@ class Tasks(Table, table="tasks"):
     epoch = _progress.field(EPOCH)
     # This says when the task was completed, and by which worker.
     done = _progress.field(f.optional(STAMP))
-    # If the task runs again because its results were lost, this is their epoch.
+    # If the task runs again because its results were lost, this is the epoch that had made them.
     lost = _progress.field(INTEGER)
     # This is when a person last canceled the task, or marked it as failed.
     stopped = _progress.field(f.ROUND, level=8)
@@ -332,9 +335,9 @@ class Tasks(Table, table="tasks"):
     activity = _last_change.field(TEXT)
     repeats_test = _last_change.field(FLAG, level=10)
 
-    # The revision grows when tasks that have used this task's results must run again.
+    # This number grows when the task is requeued, to show that results built on it are outdated.
     revision = f.merged(INTEGER, greatest, level=13)
-    # These are the findings of second attempts about all pictures that the task has made.
+    # These say, for each picture of the task, what rendering it a second time has found out.
     verdicts = f.joined(VERDICTS, join_verdicts, level=15)
 
     # These fields say who runs the task. After a merge, they are derived from its open attempts.
@@ -366,9 +369,10 @@ class Attempts(Table, table="attempts"):
     epoch = _start.field(INTEGER)
     worker_id = _start.field(WORKER)
     started_ms = _start.field(TIME)
-    # This is the job's `overridden_ms` when the attempt began.
+    # This copy of the job's `overridden_ms` shows which overrides the attempt has rendered with.
     overridden_ms = _start.field(TIME, level=13)
-    # This is the sum of the revisions of the task's dependencies when the attempt began.
+    # This is the sum of the dependencies' `revision` when the attempt began. If the sum has changed
+    # since, the attempt has used outdated results.
     input_revisions = _start.field(INTEGER, level=13)
     # For a video, this is a digest of the pictures from which it is made.
     input_pictures = _start.field(BLOB, level=15)
@@ -382,7 +386,7 @@ class Attempts(Table, table="attempts"):
 
 
 class Failures(Table, table="failures"):
-    """Records which worker has failed which task. A row counts while its epoch is the task's."""
+    """Records which worker has failed which task. A row counts until the task's `epoch` rises."""
 
     job_id = f.key(JOB)
     task_no = f.key(INTEGER)

@@ -213,8 +213,8 @@ def _digest(path: Path) -> str:
 
 
 def _files(folder: Path) -> list[Path]:
-    # Snapshots are sorted by time, because one of an earlier generation may have a higher log
-    # index.
+    # Snapshots are sorted by time and not by log index: after a split of the farm, an older
+    # snapshot may have the higher index.
     found = (path for path in files_in(folder, "snapshots") if path.suffix == ".db")
     return sorted(found, key=lambda path: path.stat().st_mtime_ns, reverse=True)
 

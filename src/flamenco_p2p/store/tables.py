@@ -60,7 +60,7 @@ def raise_level(db: sqlite3.Connection, to_level: int) -> None:
             db.execute(task_roles.FILL)
             for job in JobRow.load_all(db, "SELECT * FROM jobs"):
                 job.status = job.derive_status()
-                job.save(db)  # Saving a job at this level counts its frames.
+                job.save(db)  # This fills the job's new columns that count its frames.
         log.info("farm database: now at version %d", level)
 
 

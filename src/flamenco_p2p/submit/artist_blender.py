@@ -56,7 +56,7 @@ def _may_have_addons(program: Path) -> bool:
     own = os.environ.get("BLENDER_USER_CONFIG")
     configs = [Path(own)] if own else [one / "config" for one in _versioned_folders()]
     if any(os.path.lexists(config / "userpref.blend") for config in configs):
-        return True  # Preferences can enable add-ons in any folder.
+        return True  # Saved preferences can enable add-ons outside the folders searched below.
     return any(
         not one.name.startswith(_IGNORED_PREFIXES)
         for folder in _addon_folders()

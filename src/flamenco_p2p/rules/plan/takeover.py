@@ -1,7 +1,8 @@
-"""Let an idle Blender take the last tasks of another one's run, if the job then ends sooner.
+"""Let an idle Blender take over the last tasks of another Blender, if the job then ends sooner.
 
-All such *helpers* are planned together. If each helper only took half of some run, the helpers
-would soon have to jump to other frames again.
+A *run* is the tasks that are reserved for one Blender, and an idle Blender is a *helper*. All
+helpers are planned together. If each helper only took half of some run, the helpers would soon have
+to jump to other frames again.
 """
 
 from __future__ import annotations
@@ -31,13 +32,12 @@ class _FarEnd(NamedTuple):
     reason: Reason
 
     def seconds_for(self, renderer: _Renderer, indexes: range) -> float:
-        """Return in how many seconds a Blender would finish the tasks at these indexes."""
         pace, count = renderer.pace, len(indexes)
         if renderer is self.owner and self.reason is not Reason.ROW:
             return renderer.delay_s + count * pace.reused_s
         first, last = (self.tasks.ordered[indexes[at]][1] for at in (0, -1))
         first_s = renderer.delay_s + pace.seconds_to(first, renderer.last) + pace.task_s
-        # A helper must render the held picture before it can copy it.
+        # All these frames have the same picture, which a helper renders once and then copies.
         if self.reason is Reason.HOLD:
             return first_s + (count - 1) * max(pace.reused_s, self.owner.pace.reused_s)
         left_out = max(0, last - first + 1 - count)
@@ -83,7 +83,7 @@ def far_end_for(runs: Runs, blender: BlenderId, now_s: float) -> Choice | None:
     if not any(_can_shorten(helpers[blender], end) for end in ends):
         return None
     ends.sort(key=lambda end: end.tasks.ordered[0])
-    # If the helpers are too few for all long runs, they begin with the longest.
+    # If there are too few helpers to shorten all long runs, they help only with the longest.
     longest = max(ends, key=lambda end: end.alone_s)
     plan = _soonest_plan(ends, [*helpers.values()]) or _soonest_plan([longest], [*helpers.values()])
     choice = plan.get(blender)
@@ -91,7 +91,10 @@ def far_end_for(runs: Runs, blender: BlenderId, now_s: float) -> Choice | None:
 
 
 def _far_end(runs: Runs, run: Run, owner: _Renderer) -> _FarEnd | None:
-    """Return the tasks of a run that helpers may take. Checks always stay with their machine."""
+    """Return the reserved tasks of a Blender that idle Blenders may take over.
+
+    Tasks that check reused pictures are never among them: they stay with their machine.
+    """
     if run.row:
         before_s = len(run.reused) * owner.pace.reused_s + len(run.checks) * owner.pace.task_s
         return _FarEnd(run.row, owner._replace(delay_s=owner.delay_s + before_s), Reason.ROW)
@@ -137,8 +140,8 @@ def _plan_within(
             break
         end, rest = rests[-1]
         if taken := end.last_within(seconds, helper, rest):
-            # The helper gets all tasks up to the end. A helper that asks later takes its part from
-            # these.
+            # The helper gets even the tasks that are planned for other helpers behind its own. They
+            # take these over from it when they ask for work.
             count = len(end.tasks) - taken.start
             plan[helper.blender] = Choice(end.tasks.ordered[taken.start], end.tasks, count)
             rests[-1:] = [(end, rest[: -len(taken)])] if len(taken) < len(rest) else []

@@ -30,10 +30,12 @@ from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
 from flamenco_p2p.rules.queue.waiting import time_text
 from flamenco_p2p.rules.units import describe_duration
 
-_FEWEST_TASKS: Final = 5  # A job with fewer tasks is nearly done by the time it is measured.
+# A job with fewer tasks keeps its samples, as it is nearly done by the time it is measured.
+_FEWEST_TASKS: Final = 5
 _NO_VALUE: Final = "Starting again with fewer samples would not be in time either."
 _NOT_YET: Final = "While it waits, the farm cannot measure whether it is done in time."
-# A job that is barely on time would otherwise notify people again and again.
+# People get the same warning about a deadline again only after this time. A job that is barely on
+# time would otherwise notify them again and again.
 _QUIET_MS: Final = 3_600_000
 # People notice when a job's end moves by this share of the time that is left.
 _NOTICED: Final = 0.03
@@ -52,8 +54,8 @@ class FrameTask(NamedTuple):
     worker: WorkerId | None  # None if the task has no usable timing.
     seconds: float
     period_ms: tuple[int, int]
-    rest_s: float = 0.0  # This is the time for each frame that was not spent on rendering.
-    # This is each frame's part of Blender's start; 0 if Blender was already open.
+    rest_s: float = 0.0  # This is the overhead of each frame: its time besides rendering.
+    # This is Blender's start-up time, divided by the task's frames; 0 if Blender was already open.
     start_s: float = 0.0
 
     @property
@@ -62,10 +64,10 @@ class FrameTask(NamedTuple):
 
 
 def _own_time_until(periods: Iterable[tuple[int, int]]) -> dict[int, float]:
-    """Return the machine time that a task had received by each start and end of the periods.
+    """Return a clock that counts only a task's share of a machine, as milliseconds by instant.
 
-    Tasks that run at the same time share the machine equally. The keys are instants, and the values
-    are milliseconds.
+    `periods` are the starts and ends of the machine's tasks. Tasks that run at the same time share
+    the machine equally. So a task's machine time is the value at its end minus that at its start.
     """
     changes = Counter[int]()
     for start_ms, end_ms in periods:
@@ -86,9 +88,10 @@ def with_machine_times(
     The usual overhead of a frame is added, and tasks that ran at the same time share their machine.
     `others` are attempts that are running or no longer count; they have slowed the tasks, too.
 
-    A task's own overhead may be far off, because Blender's start is spread over all frames of its
-    batch. A start also hides work that precedes every frame, such as scripts. So the start counts
-    as part of each frame until a Blender that was already open has rendered a frame.
+    The overhead that was measured for a single task may be far off, because Blender's start-up is
+    spread over all frames of its batch. The start-up time also hides work that precedes every
+    frame, such as scripts. So it counts as part of each frame until a Blender that was already open
+    has rendered a frame.
     """
     rests = defaultdict[tuple[WorkerId | None, int], list[float]](list)
     periods = defaultdict[WorkerId | None, list[tuple[int, int]]](list)
@@ -113,10 +116,10 @@ def with_machine_times(
 
 
 def probe_numbers(samples: int, frames: Iterable[int], used: Set[int]) -> list[tuple[int, int]]:
-    """Choose an unused task number for each probe; return sorted pairs of number and frame.
+    """Choose an unused task number for each test frame; return sorted pairs of number and frame.
 
     A number is a hash of samples and frame. So the parts of a split farm rarely give the same
-    number to different probes.
+    number to different test frames.
     """
     taken: dict[int, int] = {}
     for frame in frames:
@@ -129,7 +132,7 @@ def probe_numbers(samples: int, frames: Iterable[int], used: Set[int]) -> list[t
 
 
 def samples_of(job: Job) -> int:
-    """Return how many samples a job renders with; 0 if the farm cannot offer fewer."""
+    """Return how many samples a job renders with; 0 if the farm cannot lower them for this job."""
     if job.spec.type not in JOB_TYPES or job.tally.total < _FEWEST_TASKS:
         return 0
     own = json.decode(job.spec.settings).get("scene_samples")
@@ -170,7 +173,7 @@ def outlook_of(job: Job) -> DeadlineOutlook | None:
 
 
 def is_measured_now(job: Job) -> bool:
-    """Return whether the farm is still measuring if a job can meet its deadline.
+    """Return whether the farm is still measuring a job, to find out how it can meet its deadline.
 
     Such a job goes before others of its priority, because people wait for the answer.
     """
@@ -223,7 +226,7 @@ def describe(outlook: DeadlineOutlook, now_ms: int) -> str:
 
     def at(instant_ms: int) -> str:
         instant, now = (start + timedelta(milliseconds=ms) for ms in (instant_ms, now_ms))
-        is_near = abs(instant_ms - now_ms) < 20 * 3_600_000  # the next 08:00 needs no day
+        is_near = abs(instant_ms - now_ms) < 20 * 3_600_000  # "08:00" then needs no day.
         return time_text(instant, instant if is_near else now)
 
     due, samples = at(outlook.done_by_ms), count_noun(outlook.samples, "sample")
@@ -237,7 +240,7 @@ def describe(outlook: DeadlineOutlook, now_ms: int) -> str:
             return f"{it} is on time for {due}."
         case DeadlineState.OFFER:
             return f"{end}. With {outlook.offered:,}, at {at(outlook.offered_end_ms)}."
-        # The sentence names no end, as that would go stale while the probes are rendered.
+        # The job's expected end is not named, as it would go stale while test frames are rendered.
         case DeadlineState.MEASURING if end:
             return f"{it} may miss {due}. The farm tries fewer samples."
         case DeadlineState.MEASURING:
@@ -253,7 +256,7 @@ def describe(outlook: DeadlineOutlook, now_ms: int) -> str:
 def with_known_end(
     job: Job, estimate: JobEstimate, now_ms: int, present: JobEstimate | None = None
 ) -> JobEstimate:
-    """Scale a job's estimate so that it agrees with the end in the sentence about its deadline.
+    """Scale the estimate of a job's end to agree with the end that its deadline warning names.
 
     If `estimate` is for another priority, `present` is the estimate at the job's real priority.
     """

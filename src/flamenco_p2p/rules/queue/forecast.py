@@ -40,7 +40,8 @@ NO_MACHINE: Final = "No machine that can work on it is available."
 WAITS: Final = "It waits for a job whose end is unknown."
 OVERDUE: Final = "Its present step takes much longer than the finished ones."
 
-_OVERDUE_S: Final = 10.0  # This margin leaves time for Blender to start.
+# A delay of up to this many seconds does not make an estimate doubtful, as Blender needs to start.
+_OVERDUE_S: Final = 10.0
 
 _GUESS_FACTOR: Final = 15.0
 """The frames of an unmeasured job may be this many times slower or quicker than other jobs'."""
@@ -57,17 +58,18 @@ _SLOW_GUESS_S: Final = 60.0
 """A step of a new job may take this long, however quick the steps of other jobs are."""
 
 _BUSIER: Final = 5.0
-"""The slow forecast assumes that people ask for this many times their recent machines."""
+"""The pessimistic forecast assumes that each account will want this many times as many machines as
+it has lately used on average."""
 
 # This factor allows for switching between files, and for frames that differ from earlier ones.
 _MARGIN: Final = 1.05
-# When accounts take turns, one of them may happen to get the quicker or the slower machines.
+# This larger margin applies when accounts share the farm, as one may happen to get slower machines.
 _TURNS_MARGIN: Final = 1.15
 # A running task counts as done by at most this share, even if it takes longer than usual.
 _RUNNING_DONE: Final = 0.9
 
 _NOTHING: Final = 1e-6
-# Accounts take turns if their weighted machine times are this close.
+# Accounts share the machines if their past machine times, by weight, differ by at most this much.
 _EQUAL_S: Final = 1.5 * SLACK_S
 Resource = int | str
 """A group of machines for which jobs compete.
@@ -174,7 +176,8 @@ def estimate_jobs(queue: Queue) -> dict[JobId, JobEstimate]:
         else:
             quick, likely, slow = (ends[id_] for ends in outcomes)
             turn_s = SLACK_S / likely.machines if takes_turns and id_ not in queue.first else 0.0
-            # The last task runs alone, and the first one may have to wait for a machine.
+            # Two things can delay a job: its last task cannot be divided between machines, and its
+            # first task may have to wait for a free machine.
             wait_s = 0.0 if job.running_s else busy_s
             late_s = turn_s + max([tasks_s[id_], *job.running_s]) + wait_s
             early_s = min(turn_s, quick.at_s / 2) + (tasks_s[id_] / 2 if job.running_s else 0.0)
@@ -298,7 +301,7 @@ def _demand(queue: Queue, job: Remaining, step_s: float) -> Demand:
 
 
 def _later_jobs(queue: Queue) -> list[Demand]:
-    """Return made-up jobs for the slow forecast: each account submits its recent work again."""
+    """Return made-up jobs for the pessimistic forecast: each account resubmits its recent work."""
     last_ms = max((job.entry.created_ms for job in queue.jobs), default=0)
     return [
         Demand(
@@ -339,7 +342,8 @@ class _Simulation:
         self._standings = defaultdict(float, queue.standings)
         self._left_s = {one.id: one.seconds for one in demands}
         self._waiting = list(demands)
-        self._queue: dict[float, dict[str, list[Demand]]] = {}  # by priority and account
+        # The keys are priorities, and then accounts.
+        self._queue: dict[float, dict[str, list[Demand]]] = {}
         self._weights: dict[str, float] = {}
         self._ends: dict[JobId, End] = {}
         self._now_s = 0.0
@@ -357,7 +361,7 @@ class _Simulation:
 
     def _queue_ready_jobs(self) -> None:
         waiting, self._waiting = self._waiting, []
-        # An account that had no work has not saved up its share meanwhile.
+        # An account that was idle gets no credit for that: it starts no lower than the busy ones.
         level = min(map(self._standings.__getitem__, self._weights), default=0.0)
         for job in waiting:
             if job.start_s > self._now_s or not all(one in self._ends for one in job.after):

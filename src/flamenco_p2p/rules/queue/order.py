@@ -23,15 +23,15 @@ from flamenco_p2p.rules.queue.deadlines import is_measured_now
 SMALL_STEPS: Final = 16
 """A job counts as small if it has at most this many frames and other steps."""
 
-Machines = dict[WorkerId, int]  # The values count the seats that each machine has.
+Machines = dict[WorkerId, int]  # The values count each machine's running or reserved tasks.
 
 P = TypeVar("P")
 T = TypeVar("T")
 
 AHEAD_S: Final = 1.5 * shares.SLACK_S
-"""Each machine that an account has counts as this much machine time that it is about to use.
+"""When accounts are ranked, each machine that works for an account adds this to its used time.
 
-Otherwise all machines would change to the account that is behind, and soon back again.
+Otherwise all machines would change to the account that has used the least, and soon back again.
 """
 SMALL_JOBS_S: Final = 600.0
 SMALL_JOBS_HALF_LIFE_S: Final = 2 * 3600.0
@@ -42,7 +42,7 @@ this half-life.
 """
 ALONE_S: Final = 45.0
 _ALONE_OF_TASK: Final = 0.6
-"""Other machines wait `ALONE_S` before they join the first at a small job, as it may be done soon.
+"""A second machine joins a small job only after `ALONE_S`, as the first one may finish it soon.
 
 A machine with short tasks waits only for this share of its own task's time. Otherwise the small job
 would take longer than two tasks.
@@ -149,7 +149,7 @@ class Seats:
         return job
 
     def update(self, job: QueuedJob, now_s: float) -> None:
-        """Count a job's machines towards the job's present account, priority and limits."""
+        """Move the count of a job's machines to its new account, priority or limits, if changed."""
         seats = list(self._seats.items()) if job.id in self.of_job else []
         for key, (machine, before, meter) in seats:
             if before.id == job.id and before != job:
@@ -304,14 +304,15 @@ class JobOrder:
         if 0 < job.max_machines <= count_others(self.seats.of_job.get(job.id), machine):
             return "", job.max_machines
         for name in job.limits:
-            # A limit that was removed allows no machine, because it may have stood for licences.
+            # A limit that is no longer in the settings allows no machine, because it may have
+            # stood for a number of licences.
             most = self.limits.get(name, 0)
             if count_others(self.seats.of_limit.get(name), machine) >= most:
                 return name, most
         return None
 
     def take_turns(self, job: QueuedJob, other: QueuedJob) -> bool:
-        """Return whether only the shares of their accounts decide between two jobs."""
+        """Return whether only their accounts' past machine time decides between two jobs."""
         is_alike = job.priority == other.priority and self.goes_first(job) == self.goes_first(other)
         return self.is_fair and is_alike and job.account != other.account
 
@@ -378,7 +379,6 @@ class JobOrder:
         return [place[2] for place in places]
 
     def _terms_of(self, account: str) -> tuple[float, float, float]:
-        """Return and cache an account's standing, its weight, and its used time by weight."""
         ledger, weight = self.ledger, self.ledger.weights[account]
         terms = ledger.standing(account), weight, ledger.used_s.get(account, 0.0) / weight
         self._terms[account] = terms

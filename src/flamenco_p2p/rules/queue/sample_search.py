@@ -18,26 +18,33 @@ from flamenco_p2p.farm.deadlines import DeadlineState
 
 # The next five values are a job's duration as a share of the time left until its deadline.
 
-# Samples that people have accepted stay up to this share, as more tests would only delay the job.
+# If people have accepted fewer samples, no even lower count is searched while the job needs at most
+# this share of the time until its deadline. More test frames would only delay it.
 _CLOSE: Final = 1.2
-_SAFE: Final = 0.95  # A job that was not on time counts as on time again below this share.
-_MOST: Final = 0.9  # An offer of fewer samples is withdrawn above this share.
+# A job that was not on time counts as on time again if it needs less than this share of the time.
+_SAFE: Final = 0.95
+# An offer of fewer samples is withdrawn if the job would need more than this share of the time.
+_MOST: Final = 0.9
 _AIM: Final = 0.85
-_LEAST: Final = 0.8  # If an offer needs less than this share, more samples are tried.
+# If the offered samples would need less than this share of the time, more samples are tried.
+_LEAST: Final = 0.8
 
 _SECTIONS: Final = range(3, 13)
 _FRAMES_PER_SECTION: Final = 10
 _FIRST_DIVISOR: Final = 32  # The first test frames get the job's samples divided by this.
-# This share of the machines must have a timing, because the quick machines report first.
+# A forecast counts only once this share of the machines has timed a frame, because the quick
+# machines report first.
 _QUORUM: Final = 0.8
 # One test frame is enough for a sample count within this factor of a measured count.
 _NEAR: Final = 1.3
-# Once tests have cost this share of the job's machine time, each sample count gets only one frame.
+# Once test frames have cost this share of the job's machine time, each further sample count is
+# tested with only one frame.
 _BUDGET: Final = 0.04
-_FREE_ROUNDS: Final = 4  # This many rounds of test frames are allowed whatever they cost.
+_FREE_ROUNDS: Final = 4  # This many sample counts are tested in full, whatever that costs.
 _MOST_ROUNDS: Final = 40
 _FITTING_ROUNDS: Final = 40
-# The fit assumes that a machine or section is average, with the weight of this many frames.
+# The estimated speed of each machine and each section of the shot is pulled towards the average, as
+# if this many average frames had been measured there.
 _DOUBT: Final = 0.1
 _RESTART_S: Final = 3.0  # Blender must open the file again when the samples change.
 _NOISY_S: Final = 5.0  # Frames shorter than this say little about their machine and section.
@@ -71,7 +78,7 @@ class Shot(NamedTuple):
     # These are the sample counts of all test frames, including those that have no timing.
     tried: Collection[int]
     chunk: int = 1
-    start_s: float = 0.0  # This is the measured time that Blender takes to start.
+    start_s: float = 0.0
     rendered: float = 1.0  # This share of the frames is rendered; the others are copies.
 
 
@@ -109,7 +116,7 @@ class _Model:
 
     def __init__(self, shot: Shot) -> None:
         self._frames, self._sections = shot.frames, len(spread_frames(shot.frames))
-        # A single test frame says more about that frame than about its samples.
+        # A sample count needs several timings: a single one mostly shows how heavy its frame is.
         counts = Counter(one.samples for one in shot.timings)
         enough = min(self._sections, _SECTIONS[0])
         self.measured = sorted({n for n in counts if counts[n] >= enough} | {shot.samples})
@@ -168,8 +175,8 @@ def search(shot: Shot, play: PlayQueue, left_s: float, *, was_on_time: bool) -> 
 
     If it does not, the result offers fewer samples, or names the test frames to render next.
     """
-    # Finished frames alone prove no start, as frames kept from an earlier version count as
-    # finished.
+    # Finished frames do not prove that rendering has begun: they may be kept from an earlier
+    # version.
     has_begun = shot.finished and shot.timings
     if has_begun and shot.remaining and not shot.tried and shot.samples > 1:
         spread = sorted({middle_frame(shot.frames, shot.finished), *spread_frames(shot.frames)})
@@ -210,8 +217,8 @@ def _fewer_samples(shot: Shot, model: _Model, play: PlayQueue, left_s: float) ->
     comparable = sorted({one.samples for one in probes if one.frame in shot.finished}, reverse=True)
     best = next((one for one in comparable if end_s(one) <= _MOST * left_s), 0)
     offer = Finding(DeadlineState.OFFER, samples=best, offered_end_s=end_s(best)) if best else None
-    # The sample count must still fit after the time for its test, or the search would never catch
-    # up.
+    # Testing a sample count takes time, too. Unless that time is subtracted, each count would be
+    # too high by the end of its test.
     tested = len(spread_frames(shot.frames)) / (len(shot.frames) * shot.rendered)
     testing = min(0.5, 2 * restart_s / left_s + tested / 2)
     wanted = _rounded(most_samples(_AIM * (1 - testing)) or most_samples(_MOST))

@@ -21,7 +21,7 @@ from flamenco_p2p.rules.workers.machine_use import submitter_name
 HALF_LIFE_S: Final = 24 * 3600.0
 CREDIT_S: Final = 40 * 60.0
 SLACK_S: Final = 9.5 * 60.0
-"""A machine changes to another account's job before its account would get this far ahead."""
+"""A machine stays with an account's job until that account would lead by this much machine time."""
 
 USUAL_PRIORITY: Final = 50
 SLOT_S: Final = 15 * 60
@@ -154,8 +154,9 @@ class Ledger:
                 if was_next:
                     served.append(standing)
         self._next_level = max(served, default=self._next_level)
-        # The level rises no faster than the standings. Otherwise an account's debt would vanish as
-        # soon as that account got one machine.
+        # The standing at which accounts get machines rises no faster than their used time.
+        # Otherwise an account's excess use would be forgiven as soon as that account got one
+        # machine.
         self._level = max(self._level, min(self._next_level, self._level + rise))
         self._update_floor()
 

@@ -105,7 +105,10 @@ def dependency_reason(
 
 
 def with_cause(reason: Reason, earlier: Iterable[Unfinished]) -> Reason:
-    """Extend a job's reason for waiting by the first `earlier` job that needs a person's action."""
+    """Add to a job's reason for waiting which job in its chain of dependencies needs a person.
+
+    `earlier` are the jobs that it waits for, even indirectly.
+    """
     cause = next((one for one in earlier if one.action), None)
     if cause is None:
         return reason
@@ -202,7 +205,7 @@ class FrameGate:
         return no in self._needs and self._needs[no] <= self._done
 
     def update(self, other_no: int, *, is_done: bool) -> Sequence[int]:
-        """Note whether a task of the awaited job is done; return the tasks that may be free now."""
+        """Note whether a task of the awaited job is done; return the tasks that waited for it."""
         if not is_done:
             self._done.discard(other_no)
             return ()

@@ -37,7 +37,7 @@ def render_configuration(
 ) -> dict[str, Any]:
     """Return the content of Flamenco's configuration file for this farm, without secrets.
 
-    `machine` has the settings of the machine that answers.
+    `machine` has the settings of this machine alone, which the file shows beside the farm's.
     """
     file: dict[str, Any] = {"_meta": {"version": FORMAT_VERSION}, **machine}
     for setting in _IN_FILE:

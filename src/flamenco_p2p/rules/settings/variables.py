@@ -40,7 +40,7 @@ MAX_VALUES: Final = 100
 
 
 class InvalidVariable(Refused):
-    """A variable's name could not be recognized in a text, or its value would match any path."""
+    """A variable has an invalid name, or is a two-way variable with an empty folder."""
 
 
 class VariableValue(Struct, frozen=True):
@@ -275,7 +275,7 @@ def _expand_names(
 
 
 def _expand_folders(text: str, folders: Mapping[str, str]) -> str:
-    """Replace each `{name}` of a folder by its path; a root (`/`) doubles no separator."""
+    """Replace each `{name}` of a folder by its path; `{root}/a` becomes `/a`, and not `//a`."""
 
     def path_of(reference: re.Match[str]) -> str:
         folder = folders.get(reference[1])

@@ -13,7 +13,7 @@ _FIRST_CAREFUL: Final = (0, 5)
 
 
 def is_careful_version(version: str) -> bool:
-    """Return whether a version of this program keeps people's files in a shared folder."""
+    """Return whether a version of this program spares people's files in shared folders."""
     numbers = re.match(r"([0-9]{1,9})\.([0-9]{1,9})", version)
     return numbers is not None and (int(numbers[1]), int(numbers[2])) >= _FIRST_CAREFUL
 

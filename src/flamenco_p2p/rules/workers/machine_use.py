@@ -36,7 +36,7 @@ class Judgement(Struct, frozen=True, kw_only=True):
     takes: Takes = Takes.EVERYTHING
     reason: str = ""  # Why the machine does not render everybody's jobs.
     is_gentle: bool = False  # True if the farm's programs must give way to all other programs.
-    # True if a task that may not run now can wait on this machine, as that will change by itself.
+    # True if a task that must stop may stay suspended here, as the machine will be free again.
     may_hold: bool = True
 
 

@@ -33,7 +33,8 @@ AWAY_STATUSES: Final = (*_SIGNED_OFF, WorkerStatus.ERROR)
 class Others(Enum):
     """Whether other machines can take the tasks of an absent machine.
 
-    Each value says where the tasks move then. A free machine may repeat them sooner.
+    Each value is the text that tells people where the tasks move after the timeout. A free machine
+    may start a second attempt at them sooner.
     """
 
     NONE = "back to the queue in {}"
@@ -65,7 +66,8 @@ def absence_of(
     if contact is Contact.UNKNOWN:
         return before
     if contact is Contact.SILENT and before is not None and before.contact is Contact.ENDED:
-        # A refused connection shows only just after each dialling, so it is remembered in between.
+        # A node counts as ended only just after it has refused a connection. Between two tries to
+        # connect it merely seems silent, so the earlier finding stays.
         contact = before.contact
     left_s = max(1, math.ceil((timeout_ms - silent_ms) / 1000))
     return Absence(contact, left_s if has_tasks and timeout_ms else None)
@@ -92,10 +94,11 @@ def presence_of(
 ) -> MachinePresence:
     """Return the state of a worker's machine, with a text for people.
 
-    `running` and `held` are the worker's tasks, and `repeated` those at which another machine makes
-    a second attempt. `others` says whether other machines could take them. `job` is the title of
-    their job, given only if people could think of another job. `is_on` says that the worker's node
-    responds, and `is_firewalled` that this machine would not notice its return.
+    `running` and `held` are the worker's running and suspended tasks, and `repeated` those at which
+    another machine makes a second attempt. `others` says whether other machines could take them.
+    `job` is the title of their job, given only if people could think of another job. `is_on` says
+    that the worker's node responds. `is_firewalled` says that a firewall would keep this machine
+    from noticing when the worker's machine is back.
     """
     use = availability or Availability()
     if is_on and absence is None and worker.status in AWAY_STATUSES:
@@ -123,8 +126,9 @@ def presence_of(
 
 
 def use_text(use: Availability) -> str:
-    """Return why a machine that is there does not render for everybody."""
-    # A machine that still reports sleep has only just woken, so its reason is outdated.
+    """Return why a connected machine does not render everybody's jobs."""
+    # If the last report of a connected machine says "asleep", it has just woken, and that report's
+    # reason is outdated.
     return "in use" if use.is_asleep or not use.reason else use.reason
 
 

@@ -25,7 +25,7 @@ from flamenco_p2p.farm.text import DAY_NAMES
 from flamenco_p2p.farm.workers import SleepSchedule, Worker
 
 DAY_MINUTES: Final = 24 * 60
-# With only one weekday in a schedule, its boundaries are a week apart.
+# These days around today are searched, as a schedule with one weekday changes only once a week.
 _DAYS_AROUND: Final = range(-8, 9)
 _SECOND: Final = timedelta(seconds=1)
 _ENDLESS_AFTER: Final = timedelta(days=8)  # A status that lasts longer than a week never changes.
@@ -201,7 +201,7 @@ class ReadyWork(Struct, frozen=True):
 
 
 class WakeCalls(Struct, frozen=True):
-    """The wake-up calls that were sent to a machine, which is needed since `needed_s`.
+    """Counts the wake-up calls to a sleeping machine, for which tasks have waited since `needed_s`.
 
     Times are on the steady clock.
     """
@@ -227,7 +227,8 @@ def may_be_woken(
     """Return whether the farm may wake a silent machine, by people's wishes and its schedule.
 
     `was_asleep` says that people or the schedule had put the worker to sleep before. `turned_off`
-    is what the machine did when the queue was done; the farm then signs its worker off.
+    says whether the machine went to sleep or shut down by itself once the queue was empty; the farm
+    has then signed its worker off.
     """
     is_wanted = worker.requested is None or worker.requested.status is WorkerStatus.AWAKE
     is_gone = worker.status in _VANISHED or (

@@ -24,7 +24,7 @@ def request_after_report(status: W, request: StatusRequest | None) -> StatusRequ
 
 
 def request_after_sign_off(before: W, request: StatusRequest | None) -> StatusRequest | None:
-    """Return the request that waits until the worker signs on again."""
+    """Return the status request that a worker which signs off will find when it signs on again."""
     if request is not None and request.status not in (W.OFFLINE, W.RESTART):
         return request
     return StatusRequest(status=before) if before in (W.AWAKE, W.ASLEEP) else None

@@ -60,7 +60,7 @@ def raise_farm_level(work: UnitOfWork, decision: d.RaiseLevel) -> None:
 
 
 def check_consistency(work: UnitOfWork, decision: d.CheckConsistency) -> None:
-    """Request the hash of this node's rows, or publish the hash that the rows should have.
+    """Have this node hash its rows or, if the decision has a hash, publish that one for comparison.
 
     The tables do not change.
     """
@@ -91,7 +91,7 @@ def save_hook_progress(work: UnitOfWork, decision: d.SaveHookProgress) -> None:
     key = PROGRESS_PREFIX + decision.hook
     (stored,) = work.db.execute(HOOKS["setting"], (key,)).fetchone() or (None,)
     if stored == decision.progress:
-        work.has_effect = False  # An earlier copy of this request has already stored the progress.
+        work.has_effect = False  # This is a repeated request; its progress is already stored.
         return
     if decision.previous not in (b"", hashlib.sha256((stored or "").encode()).digest()):
         raise Conflict("The hook has gone on elsewhere.")
@@ -161,8 +161,8 @@ def set_worker_status(work: UnitOfWork, decision: d.SetWorkerStatus) -> None:
 def _update_request(work: UnitOfWork, worker: WorkerRow, request: StatusRequest | None) -> None:
     """Update a worker's status request after the worker has acted on it.
 
-    The stamp is only just later than the request's, so a person's later request in another part of
-    a split farm wins the merge.
+    The change is dated only just after the old request. So if a person has made a later request in
+    another part of a split farm, that request wins when the parts merge.
     """
     if request != worker.request:
         worker.set_request(request, work.derived_stamp(worker.requested_stamp))

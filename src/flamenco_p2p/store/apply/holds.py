@@ -23,7 +23,8 @@ def complete(work: UnitOfWork, decision: jd.CompleteTask | jd.CompleteWithResult
             tasks.complete_task(work, decision)
         else:
             tasks.complete_with_results(work, decision)
-    # The other tasks of a batch are completed even if its first task is refused.
+    # Even a refused decision may have completed the other tasks of its batch, and found a wrong
+    # copy.
     except Conflict:
         _requeue_wrong_copies(work, decision)
         raise
@@ -40,7 +41,7 @@ def _requeue_wrong_copies(
         values = job.id, first_epoch(job.requeued, job.restarted)
         rows = work.db.execute(tasks.TASKS["may_have_shortcuts"], values)
         why = "Rendered again, as a frame that seemed held had another picture"
-        # The sentence is stored, so it may change only at a level that all members know.
+        # All members must store the same sentence, so the new wording waits until all know it.
         if work.level >= KEPT_SCENES:
             why = "Rendered again, as a check has found a difference"
         _requeue(work, job, tuple(no for (no,) in rows), why)

@@ -64,8 +64,8 @@ def begin_job(work: UnitOfWork, decision: jd.BeginJob) -> None:
         spec = structs.replace(spec, device=NO_DEVICE_NEED, overrides={}, warnings=())
     created_ms = decision.created_ms or work.now_ms
     stamped = {f"{name}_stamp": work.stamp for name in registers}
-    # A job of a set begins with the earliest possible stamp, so that even an earlier request to the
-    # set overrules its state.
+    # The desired state of a job in a set gets the earliest possible stamp. So a request to pause or
+    # cancel the set also applies to a job that is submitted after that request.
     if spec.in_set and work.level >= LATEST_REQUESTS:
         stamped["desired_stamp"] = bytes(stamps.LENGTH)
     work.insert(
@@ -78,7 +78,7 @@ def begin_job(work: UnitOfWork, decision: jd.BeginJob) -> None:
 
 
 def _storable(work: UnitOfWork, device: DeviceNeed) -> DeviceNeed:
-    """Return a device need without the features that the tables cannot store.
+    """Return a job's hardware needs without the features that the tables cannot store.
 
     Malformed names are dropped, and all features if older members would not know them.
     """
@@ -130,7 +130,7 @@ def add_tasks(work: UnitOfWork, decision: jd.AddTasks) -> None:
             waiting[no] = waiting.get(no, 0) + last + 1 - first
     insert_tasks(work, job, [(task, waiting.pop(task.no, 0)) for task in tasks])
     work.db.executemany(TASKS["insert_dependency"], pairs)
-    # The remaining entries are tasks of earlier pages that have got more dependencies.
+    # `waiting` now has only tasks that were stored earlier, and have got more dependencies here.
     for no, more in waiting.items():
         task = work.task(TaskKey(job.id, no))
         task.before += more
@@ -244,7 +244,8 @@ def set_desired(work: UnitOfWork, decision: jd.SetDesiredState) -> None:
     job.set(stamp, desired=decision.desired)
     wanted = job.desired is DesiredState.ACTIVE and job.status is not JobStatus.FAILED
     if wanted and not decision.by_itself and work.last_write_wins:
-        # This overrules a failure that another part of a split farm may have recorded earlier.
+        # Dating the request to run makes it win, when the parts of a split farm merge, over an
+        # earlier failure in the other part.
         job.since = max(job.since, work.place_ms)
     if is_change:
         job.set_activity(decision.activity, decision.cause)

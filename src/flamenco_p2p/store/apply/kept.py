@@ -57,9 +57,10 @@ def disproved(
 ) -> tuple[int, ...]:
     """Return the tasks whose reused pictures must be rendered again because a check has failed.
 
-    These are the kept frames, and the frames that were made from raw passes. Some frames may still
-    be on their way from raw passes when the check fails. They are returned when they arrive,
-    because the job's epoch has risen by then. So the epoch rises even if no task is returned now.
+    These are the frames that were kept from an earlier version, or made from its raw passes (the
+    engine's saved output). Frames of the second kind may still be in work when the check fails. A
+    failed check therefore raises the job's epoch even if no task is returned: a later call sees by
+    the epoch that it must return these frames, too.
     """
     if not (job.keeps or job.check_plan):
         return ()

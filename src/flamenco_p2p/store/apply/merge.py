@@ -50,7 +50,8 @@ def merge_rows(work: UnitOfWork, decision: d.MergeRows) -> None:
     such rows while a machine may still roll back its update.
     """
     if latest_hlc_in(sections := unpack(decision.payload)) > work.hlc:
-        # Later changes would get earlier stamps than these rows, and lose in the next merge.
+        # The rows are dated after this decision. Changes that people make next would seem older
+        # than these rows, and lose against them in the next merge.
         raise Refused("Rows cannot be merged before they were written.")
     own_level = max(work.level, EARLY_LEVEL)
     level = max([own_level, *(section.level for section in sections)])
@@ -84,7 +85,7 @@ class _Merge:
         self._work, self._db, self._level = work, work.db, level
         self._jobs: set[JobId] = set()
         self._removed_jobs: set[JobId] = set()
-        # Only tasks that are added to complete jobs are listed.
+        # These tasks were added to jobs that are already visible, so they are announced if ready.
         self._new_tasks: set[TaskKey] = set()
         # The tasks whose derived columns must be updated, by the table that has changed.
         self._affected: dict[str, set[TaskKey]] = {
@@ -197,7 +198,7 @@ class _Merge:
         for row in rows:
             if not (job := self._work.job(row["job_id"])).complete:
                 job.complete, job.arrived, job.slices = True, self._work.mod, 0
-                job.save(self._db)  # The SQL that derives the leases must see the saved row.
+                job.save(self._db)  # `_update_leases` reads this row with SQL.
                 number_versions(self._work, job)
 
     def _merge_tasks(self, rows: list[Row]) -> None:
@@ -220,7 +221,7 @@ class _Merge:
             job.n_total += 1
             job.steps_total += row["steps"]
             tally_key = "ready" if is_ready else TaskState(row["state"]).name.lower()
-            # The frames are counted later, when the job is saved.
+            # The 0 leaves out the task's frames, which are counted when the job is saved.
             job.count(tally_key, row["steps"], 0, 1)
             if job.complete:
                 self._new_tasks.add(key)

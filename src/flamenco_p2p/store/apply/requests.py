@@ -1,4 +1,4 @@
-"""Applies requests that change a job's state indirectly: those to its set, or for more frames."""
+"""Applies requests that change a job's state indirectly: to its whole set, or to render frames."""
 
 from __future__ import annotations
 
@@ -17,8 +17,9 @@ JOBS, LISTS = queries("jobs"), queries("lists")
 def note_set_request(work: UnitOfWork, decision: jd.NoteSetRequest) -> None:
     """Record in each job of a set which status was requested for the whole set.
 
-    The jobs that the request changes get decisions of their own. The others need this record
-    because they may have changed in another part of a split farm.
+    The jobs whose state the request changes get decisions of their own. The others need this record
+    because they may have another state in another part of a split farm, which the request must
+    overrule when the parts merge.
     """
     for job in (jobs := _members(work, decision.set)):
         job.set(work.stamp, of_set=decision.status)
@@ -54,8 +55,8 @@ def follow_set(work: UnitOfWork, member: JobRow, jobs: list[JobRow]) -> None:
     for job in jobs:
         was_unknown = job.stamp_of("of_set") < stamp
         if was_unknown and not has_arrived and job.desired is DesiredState.CANCELED:
-            # The job's own row may still arrive in the merge, and show that the request has left it
-            # canceled on purpose.
+            # The merge may still bring this job's row from the part of the farm where the request
+            # was made, and show that the request has left the job canceled on purpose.
             continue
         is_latest = stamp > max(job.stamp_of("desired"), job.stamp_of("confirmed"))
         if is_latest and (was_unknown or job.status in affected_statuses(status, ())):

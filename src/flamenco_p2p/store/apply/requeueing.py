@@ -94,14 +94,14 @@ def _reset_task(work: UnitOfWork, task: TaskRow, epoch: int) -> None:
 
 
 def _refuse_used_epoch(job: JobRow, epoch: int) -> None:
-    """Raise `Conflict` if an epoch has already begun, as its tasks' results would be lost."""
+    """Raise `Conflict` if another requeue has begun this epoch; its results would be lost."""
     if epoch <= job.epoch:
         raise Conflict("The job has been requeued meanwhile.", remedy="Look again, then retry.")
 
 
 def _refuse_canceled(job: JobRow) -> None:
-    # A job that is still wanted may be canceled only because all its tasks are. These tasks may be
-    # requeued.
+    # A job also counts as canceled if people have only canceled each of its tasks. Such tasks may
+    # be requeued.
     wanted = job.desired is not DesiredState.CANCELED and not job.deleted
     if job.status is JobStatus.CANCELED and not wanted:
         raise Conflict(
@@ -149,10 +149,10 @@ def restart_frames(work: UnitOfWork, decision: jd.RestartFrames) -> None:
 
 
 def _confirm(work: UnitOfWork, job: JobRow, decision: jd.RequeueTasks | jd.ExtendJob) -> None:
-    """Record that a person wants frames of a job, so that an earlier cancellation does not win."""
+    """Record that a person has asked for frames, to overrule an earlier cancellation in a merge."""
     if decision.by_itself and work.level >= LATEST_REQUESTS:
         return
-    # The job may have completed after a request to pause it, which would stop the new tasks.
+    # A completed job may still be marked as paused, and that would stop the new tasks.
     if job.status is JobStatus.COMPLETED:
         job.set(work.stamp, desired=DesiredState.ACTIVE)
     elif work.level >= LATEST_REQUESTS:
@@ -184,11 +184,11 @@ def requeue_with_dependents(
 
 
 def _next_revision(work: UnitOfWork, task_type: str, revision: int = 0) -> int:
-    """Return the revision that a task gets when it is requeued or added.
+    """Return a requeued or added task's new revision, which shows that older results are outdated.
 
     It is a time and not a counter, since two parts of a split farm must not reach the same number.
     """
-    # A pause has no results that could be outdated.
+    # A task that only pauses the job has no results that could be outdated.
     if work.level < OUTDATED_RESULTS or task_type == PAUSE:
         return revision
     return max(revision + 1, work.place_ms)

@@ -84,7 +84,8 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     ):
         raise Conflict("The task cannot be given to this worker any more.")
     resumed_ms = _start_of_resumed(work, task, decision) if decision.resumes else 0
-    # After a merge, the task may have open attempts without a lease. They end now.
+    # After the parts of a split farm have merged, the task may have open attempts although no
+    # worker has it. They end now.
     ended_now = (work.mod, work.now_ms, AttemptOutcome.HANDED_BACK, *task.key, None, "")
     work.db.execute(TASKS["end_attempts"], ended_now)
     if not (held or decision.resumes):
@@ -92,8 +93,8 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     task.worker, task.attempt = worker.id, decision.attempt
     task.touched_ms = work.now_ms
     if decision.resumes:
-        # Reopening an attempt is the only change that a later merge may undo. The frame is then
-        # rendered from the start.
+        # A merge with a part of the farm in which the attempt has ended may end it again; no other
+        # change can be undone in that way. The frame is then rendered from the start.
         key = {"job_id": task.job_id, "task_no": task.no, "attempt_id": decision.attempt}
         work.update(schema.Attempts, ended_ms=None, outcome="", message="", cause=None, **key)
     else:
@@ -176,8 +177,8 @@ def _assignment(work: UnitOfWork, task: TaskRow) -> Assignment:
     if task.epoch > FIRST_EPOCH and job.checkout is None:
         outputs = work.db.execute(TASKS["outputs"], task.key).fetchall()
         stale = tuple(path for path, epoch in outputs if epoch < task.epoch)
-    # Existing files must not be skipped after a restart: an interrupted task may have saved frames
-    # with other samples, and kept frames are copies from an earlier version.
+    # A requeued task of these jobs must not skip existing files. With a deadline, they may have
+    # other samples; with kept frames, they may be copies from an earlier version.
     is_restarted = task.epoch > FIRST_EPOCH and (job.outlook is not None or bool(job.keeps))
     is_added = task.no >= FIRST_ADDED_TASK or task.role is TaskRole.PROBE
     renders = task.type == BLENDER_TASK_TYPE
@@ -237,10 +238,10 @@ def _complete_attempt(
     report: jd.CompleteTask | jd.CompleteWithResults | TaskResult,
     ended_ms: int,
 ) -> None:
-    """Complete a task with an attempt of its present epoch, and end any other worker's lease."""
+    """Complete a task with an attempt that is not outdated, and take it from any other worker."""
     completion = (report.completion or None) if work.fair_failures else None
     if completion and completion.skipped and work.level < SKIPPED_FRAMES:
-        # Older members drop this field, and all members must store the same.
+        # Members with older versions do not know this field, and all must store the same row.
         completion = structs.replace(completion, skipped=0)
     if completion and completion.reads and work.level < SCRIPT_READS:
         completion = structs.replace(completion, reads=())
@@ -252,7 +253,7 @@ def _complete_attempt(
         completion = structs.replace(completion, kept_scene=None)
     if completion and completion.undivided:
         _note_if_undivided(work, task.job)
-        # The job records this flag; older members would not store it here.
+        # The flag is stored in the job's row instead, as older members would drop it from this one.
         completion = structs.replace(completion, undivided=False)
     if completion and (holds := completion.holds):
         job = task.job
@@ -309,7 +310,7 @@ def fail_task(work: UnitOfWork, decision: jd.FailTask) -> None:
 
 
 def _fail_job_with_too_many_failures(work: UnitOfWork, job: JobRow) -> None:
-    """Fail a job if too many of its tasks have failed. This rule applies only at old levels."""
+    """Fail a job with too many failed tasks, but only on a farm below the level `FAIR_FAILURES`."""
     if not work.fair_failures and job.given_up < job.since and too_many_failed(job.tally):
         work.mark_failed(job)
         job.set_activity(f"{job.n_failed} of {job.n_total} tasks have failed")
@@ -374,7 +375,9 @@ def hand_back_tasks(work: UnitOfWork, decision: jd.HandBackTasks) -> None:
 
 
 def _end_stray_attempts(work: UnitOfWork, worker: WorkerId, only: AttemptId | None = None) -> None:
-    """End a worker's open attempts that hold no task, as a merge can leave them.
+    """End a worker's attempts that are open although it no longer has their tasks.
+
+    Such attempts can remain after the parts of a split farm have merged.
 
     If the worker has restarted since an attempt began, its duration is unknown and counts as zero.
     """
@@ -430,7 +433,7 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
     # The attempts of the batch's other tasks are created now, with the job's present overrides. If
     # they were rendered with other overrides, their results must be dropped.
     batch = () if _lacks_overrides(work, first, decision.attempt) else decision.batch
-    # A dropped result may still have shown that earlier copies of held frames are wrong.
+    # A dropped result may still have shown that frames which were copied as identical do differ.
     for dropped in decision.batch[len(batch) :]:
         if dropped.completion and (holds := dropped.completion.holds):
             first.job.hold_finding = max(first.job.hold_finding, holds.finding)

@@ -52,7 +52,8 @@ class UnitOfWork:
         self.db = db
         self.mod = 0
         self.hlc = 0
-        self.place_ms = 0  # This time orders decisions. Unlike `now_ms`, it never goes back.
+        # This is the decision's time for ordering it. Unlike `now_ms`, it never goes back.
+        self.place_ms = 0
         # Both are the decision's time of day. `time` has the format of a hybrid logical clock.
         self.time = self.now_ms = 0
         self.stamp = b""
@@ -69,9 +70,10 @@ class UnitOfWork:
         self.has_effect = True  # A decision sets this to False if it changes nothing.
         self.level = 0
         self._knows_level = False
-        self.last_write_wins = False  # While this is False, rows change as older members expect.
+        # True once all members follow the rule that people's latest request wins in a merge.
+        self.last_write_wins = False
         self.fair_failures = False
-        self.hash_requested = False  # True if the rows are to be hashed after the present entry.
+        self.hash_requested = False
 
     def read_level(self) -> None:
         if not self._knows_level:
@@ -82,8 +84,8 @@ class UnitOfWork:
     def begin_decision(self, index: int, node: NodeId, envelope: Envelope) -> None:
         self.has_effect = True
         self.read_level()
-        # Older members ignore how far a decision is ahead of the time of day, so this node must,
-        # too.
+        # After a wrong clock, stamps can be ahead of the time of day. Older members do not correct
+        # for that, and all members must store the same times.
         ahead_ms = envelope.ahead_ms if self.fair_failures else 0
         self.mod, self.hlc = index, envelope.hlc
         self.place_ms = envelope.hlc >> 16
@@ -92,11 +94,14 @@ class UnitOfWork:
         self.stamp = stamps.new_stamp(envelope.hlc, node, ahead_ms)
 
     def has_changed(self, before: object, after: object) -> bool:
-        """Return whether a value counts as changed. At old levels, every decision counts so."""
+        """Return whether a value counts as changed; below the level `LAST_WRITE_WINS`, always."""
         return before != after or not self.last_write_wins
 
     def time_or_epoch(self, epoch: int) -> int:
-        """Return the value for `since` or `given_up`: the time, or at old levels the epoch."""
+        """Return the value that dates a job's start (`since`) or failure (`given_up`).
+
+        This is the decision's time, or the epoch on a farm below the level `LAST_WRITE_WINS`.
+        """
         return self.place_ms if self.last_write_wins else epoch
 
     def derived_stamp(self, stamp: bytes) -> bytes:
@@ -110,7 +115,7 @@ class UnitOfWork:
         return stamps.just_after(stamp)
 
     def begin_round(self, job: JobRow) -> None:
-        """Start a new round of a job, so that an earlier failure no longer counts."""
+        """Record that a job is to run again from now on, so that an earlier failure is void."""
         job.since = max(self.time_or_epoch(job.epoch), job.since + 1, job.given_up + 1)
 
     def note_overrides(self, job: JobRow, new: Overrides) -> None:
@@ -165,24 +170,24 @@ class UnitOfWork:
             self._refresh.add(job.id)
 
     def record_unchanged(self, row: JobRow | WorkerRow) -> None:
-        """Save a row whose stamps are renewed but whose values are not, without event or journal.
+        """Save a row that a decision has set to the values it had, without event or journal entry.
 
-        The new stamps matter in a merge, where they can overrule a change in another part of the
-        farm.
+        Its new stamps matter when the parts of a split farm merge: they can overrule an earlier
+        change in the other part.
         """
         self.has_effect = False
         row.mod = self.mod
         self._unsaved[row.id] = row
 
     def save_job(self, job: JobRow, *, is_change: bool, refresh_tasks: bool) -> None:
-        """Save a job after a decision that may only have confirmed its values."""
+        """Save a job after a decision; without `is_change`, only its renewed stamps are saved."""
         if is_change:
             self.mark_changed(job, refresh_tasks=refresh_tasks)
         else:
             self.record_unchanged(job)
 
     def announce_job(self, job_id: JobId) -> None:
-        """Emit an event about a job whose record has changed, although its row has not."""
+        """Emit an event about a job when the transaction ends, without saving it or dating it."""
         if (job := self.find_job(job_id)) is not None and job.complete:
             self._unannounced[job_id] = job
 
@@ -210,7 +215,7 @@ class UnitOfWork:
         self.mark_changed(task.job)
 
     def write_task(self, task: TaskRow) -> None:
-        """Save a task without an event about its status; only announce if it has become ready."""
+        """Save a task without an event about its status, but tell the scheduler if it is ready."""
         if task.save(self.db, self.mod):
             self.announce_ready(task)
         self.mark_dirty(task.job)
@@ -313,7 +318,8 @@ class UnitOfWork:
                 self.end_leases_of(job)
                 self._touched.clear()
                 now = job.derive_status()
-            # Merged jobs are left out: the consequences of their end arrive with their rows.
+            # A job that has ended through a merge keeps its `updated_ms`, and is left out here: the
+            # other part of the farm has already applied the consequences, and sends them.
             if now is not previous and self.fair_failures and job.updated_ms == self.now_ms:
                 self._end_job(job, now)
             if _waiting_task_status(previous) is not _waiting_task_status(now):
@@ -381,7 +387,7 @@ class UnitOfWork:
             # Only the counts have changed, and `finish_transaction` emits one event for that.
             return
         previous, job.last_announced = job.last_announced, job.status
-        # A merged job needs no journal entry about its end, since that entry is merged with it.
+        # If a merge has brought the job's end, it also brings the journal entry about that end.
         is_decided_here = previous not in (None, job.status) and job.updated_ms == self.now_ms
         if is_decided_here and not job.deleted and (deed := JOB_END_ACTIONS.get(job.status)):
             self.insert(

@@ -1,7 +1,7 @@
 """Gives the jobs of a shot their version numbers, which never change and are never reused.
 
-The only job of a shot has no number until a second job follows. So a merge can still number it, and
-its row does not force another part of a split farm to raise its level.
+The only job of a shot has no number until a second job follows. So it can still get a free number
+if the parts of a split farm merge, and a part with older tables need not migrate them for its row.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def number_versions(work: UnitOfWork, job: JobRow) -> None:
 
 
 def retire_number(work: UnitOfWork, job_id: JobId) -> None:
-    """Copy the number of a job that is about to be removed to its tombstone."""
+    """Keep the version number of a job that is being removed, so that no other job gets it."""
     if (job := work.find_job(job_id)) is not None and job.version:
         work.update(
             schema.RemovedJobs,

@@ -51,7 +51,7 @@ class StoredUpdate(Struct, frozen=True):
 
 
 class OutboxStore:
-    """The worker's undelivered updates, and the files that its present run has finished.
+    """Stores the worker's undelivered reports, and which files its present task has finished.
 
     Use it from one event loop. An added update survives a power failure. A removed update may come
     back after one, and is then delivered twice.
@@ -115,9 +115,10 @@ class OutboxStore:
         await self._execute("add_finished_file", run, path, durable=False)
 
     async def begin_run(self, run: str) -> tuple[list[str], int]:
-        """Record the start of a task's run; return its finished files and its number of starts.
+        """Record that the worker starts a task; return its finished files and its number of starts.
 
-        A run starts again after a restart of the worker. The files of all other runs are forgotten.
+        `run` identifies this execution of the task, which starts again after a restart of the
+        worker. The finished files of all other executions are forgotten.
         """
         await self._execute("forget_other_runs", run, durable=False)
         await self._execute("add_begun_run", run, durable=False)
@@ -173,7 +174,7 @@ class OutboxStore:
 
 async def _connect_outbox(path: Path) -> aiosqlite.Connection:
     """Open the file, and start the thread that runs its statements."""
-    import aiosqlite  # The import is late because commands need only the other databases.
+    import aiosqlite  # CLI commands need only the other databases, and so skip this import.
 
     # The file is not opened in aiosqlite's own thread. After a failure nobody would wait for that
     # thread to end, and it might report to an event loop that has already closed.

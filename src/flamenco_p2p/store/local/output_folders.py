@@ -29,11 +29,11 @@ from flamenco_p2p.system.disk import is_mounted, mount_of
 
 FOLDERS = database.queries("homes")
 
-# This owner lets any job replace a file. Records of older versions have a time as their owner,
-# which stands for all jobs until then, and this is the latest possible time.
+# A file that is recorded with this owner may be replaced by any job. Older versions have recorded a
+# time as the owner, which stands for all jobs up to that time; this is the latest possible time.
 ANY_JOB: Final = "f" * 12
-# A lost folder is reported for a week: people still see it after a weekend, and need not dismiss
-# it.
+# A vanished output folder is reported for a week: people still see the report after a weekend, and
+# need not dismiss it.
 LOST_FOR_MS: Final = 7 * 86_400_000
 _DIGEST_DIGITS: Final = 32
 _MARK_OF_OLDER_VERSIONS: Final = re.compile(r" \(farm( [0-9]+)?\)(?=(\.[^./]*)?$)")
@@ -183,10 +183,11 @@ class OutputFolders:
         return {path for (path,) in self._database.rows(FOLDERS["withheld_paths"], job)}
 
     def begin_revert(self, job: JobId, newest_job_ms: int) -> None:
-        """Record that a person goes back to a job, so that its files replace those of all others.
+        """Record that a person goes back to an earlier job, whose files then replace all others.
 
-        The job is ranked just after `newest_job_ms` and all earlier reverts. This machine's clock
-        is not used, because jobs are dated by the manager's clock.
+        For that, the job counts as submitted just after `newest_job_ms`, and after all jobs that
+        people have gone back to before. This machine's clock is not used, because jobs are dated by
+        the manager's clock.
         """
         self._database.rows(FOLDERS["begin_revert"], job, newest_job_ms)
 
@@ -197,7 +198,7 @@ class OutputFolders:
         return [job for job, is_done in self._database.rows(FOLDERS["reverts"]) if not is_done]
 
     def revert_rank_ms(self, job: JobId) -> int:
-        """Return the time that ranks a job since a person has gone back to it; 0 if nobody has."""
+        """Return the time at which a job counts as submitted after `begin_revert`; otherwise 0."""
         rows = self._database.rows(FOLDERS["revert_rank"], job)
         return int(rows[0][0]) if rows else 0
 
@@ -254,13 +255,13 @@ class OutputFolders:
         self.release(folder, retouches.in_place, ())
 
     def retouches_among(self, blobs: Iterable[Blob]) -> set[Blob]:
-        """Return the blobs that are people's retouches, which a job has kept as its results."""
+        """Return those of the blobs that are pictures which people have retouched."""
         return {blob for blob in blobs if self.contents.is_retouch(blob.sha)}
 
     def note_video_frames(
         self, job: JobId, attempt: str, results: Iterable[OutputFile], given: Iterable[OutputFile]
     ) -> None:
-        """Record which retouches an attempt at a final video gets instead of a job's results.
+        """Record which retouched pictures go into a final video instead of the job's own frames.
 
         `given` has the file that the attempt gets for each of `results`, in the same order.
         """

@@ -246,7 +246,7 @@ def cached_query(
 
 
 def with_roles(db: sqlite3.Connection, sql: str, values: Any) -> sqlite3.Cursor:
-    """Run a query that names columns which older levels lack, such as `tasks.role`."""
+    """Run a query that may name columns which an older farm lacks, such as `tasks.role`."""
     return db.execute(released.query_at(level_of(db), sql), values)
 
 
@@ -265,7 +265,8 @@ class RejectionReason(Enum):
 class FarmReads(Reader):
     """The queries about jobs, tasks, workers and the farm that most parts of the program need."""
 
-    # The level is needed for each task, so it is cached once it is the newest and cannot rise.
+    # The version (level) of the tables is needed for each task, so it is cached once it is the
+    # newest and cannot rise.
     _final_level = 0
 
     def close_connections(self) -> None:
@@ -288,7 +289,7 @@ class FarmReads(Reader):
 
     @query
     def unfinished_jobs(self, db: sqlite3.Connection) -> list[Job]:
-        """Return the jobs that have not ended, are incomplete, or are to be deleted."""
+        """Return the jobs that have not ended, still lack some tasks, or are to be deleted."""
         return [row.record(db) for row in JobRow.load_all(db, JOBS["unfinished"])]
 
     @query
@@ -333,7 +334,7 @@ class FarmReads(Reader):
 
     @query
     def is_checkout_used(self, db: sqlite3.Connection, place: str) -> bool:
-        """Return whether a job uses this checkout, apart from jobs that are being deleted."""
+        """Return whether a job uses the Shaman checkout `place`, unless it is being deleted."""
         return bool(db.execute(READS["uses_of"], (place,)).fetchone())
 
     @query

@@ -109,8 +109,6 @@ class JobWithFiles(Struct, frozen=True):
 
 
 class JobResult(Struct, frozen=True):
-    """A file that a job has made."""
-
     task: TaskKey
     file: OutputFile
     state: FrameState
@@ -204,7 +202,7 @@ class FileReads(Reads):
 
     @query
     def has_made_video(self, db: sqlite3.Connection, job: JobId) -> bool:
-        """Return whether a job has ever made the video that its scene has as its output format."""
+        """Return whether a job whose output format is a video has ever made that video."""
         return with_roles(db, FILES["made_video"], (job,)).fetchone() is not None
 
     @query
@@ -482,7 +480,7 @@ def _results(
 
 
 def _added_paths(db: sqlite3.Connection, results: Sequence[JobResult]) -> list[str]:
-    """Return the paths of these results at which a task added after submission has saved a file."""
+    """Return the paths of those results that a task added after submission has saved, too."""
     if not results:
         return []
     paths = msgspec.json.encode([one.file.path for one in results]).decode()

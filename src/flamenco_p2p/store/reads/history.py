@@ -51,7 +51,7 @@ TASKS_PER_SECTION: Final = 25
 TASKS_OF_TYPE_PER_SECTION: Final = 10
 MAX_NAMED_DEPENDENCIES: Final = 5
 _MAX_FAILURES: Final = 200  # More failures than this add nothing to the judgement of their cause.
-# Frames are named only for jobs up to this size, since the add-on asks for details every second.
+# Reports list frame numbers only for jobs up to this size, as the add-on asks every second.
 MAX_TASKS_TO_NAME: Final = 5000
 
 RECENT_JOBS: Final = 20
@@ -75,7 +75,7 @@ class TaskHistory(Reads):
 
     @cached_query
     def stray_attempts(self, db: sqlite3.Connection) -> dict[AttemptId, tuple[WorkerId, TaskKey]]:
-        """Return the attempts that are still open although they have no lease on their task."""
+        """Return the attempts that are still open although their worker no longer has the task."""
         rows = db.execute(HISTORY["stray_attempts"])
         return {attempt: (worker, TaskKey(*task)) for attempt, worker, *task in rows}
 
@@ -111,13 +111,13 @@ class TaskHistory(Reads):
 
     @query
     def copies(self, db: sqlite3.Connection, job: Job) -> tuple[int, float]:
-        """Return how many of a job's frames are copies, and the seconds that this has saved."""
+        """Return how many frames were copied from identical ones, and the seconds that it saved."""
         count, saved_s = db.execute(HISTORY["copies"], (job.id,)).fetchone()
         return int(count), saved_s
 
     @query
     def kept_scene(self, db: sqlite3.Connection, job: Job) -> SceneReport:
-        """Return how many frames of a job were rendered from a kept scene, and the time saved."""
+        """Return how many frames have reused Cycles' prepared scene, and the time saved."""
         frames, saved_s = db.execute(HISTORY["kept_scene"], (job.id,)).fetchone()
         return SceneReport(frames=int(frames), saved_s=saved_s)
 
@@ -173,7 +173,7 @@ class TaskHistory(Reads):
 
     @query
     def small_tests(self, db: sqlite3.Connection, job: JobId) -> set[int]:
-        """Return the test and probe tasks of a job, whose pictures are not final frames."""
+        """Return the numbers of the tasks that render test frames, which are not final frames."""
         return {no for (no,) in with_roles(db, HISTORY["small_tests"], (job,))}
 
     @query

@@ -98,7 +98,7 @@ def next_events(
         position, job, event = Position(index, 1, at_ms, id_), about.hex(), _EVENTS_BY_DEED[deed]
         if event in events and at_ms >= progress.since_ms and position > delivered[job]:
             found[job].append(StoredEvent(position, event, job, 0))
-    # A merge may bring the attempts of a job later than its row.
+    # All jobs are searched after a merge, which may bring a job's attempts later than its row.
     merged_index = meta_value(db, "events_merged_index") or 0
     after = 0 if merged_index > progress.scanned else progress.scanned
     changed = (job.hex() for (job,) in db.execute(HOOKS["changed_jobs"], (after,)))
@@ -117,9 +117,10 @@ def next_events(
 
 
 def completions_by_merge(db: sqlite3.Connection, since_ms: int) -> list[JournalEntry]:
-    """Return journal entries for the jobs that only a merge has completed since `since_ms`.
+    """Return journal entries for the jobs that were completed by a merge since `since_ms`.
 
-    The stored journal has no entries about these completions.
+    Such a job was finished in neither part of a split farm, but in both together. The stored
+    journal has no entries about these completions.
     """
     entries, farm = [], Requester("", "")
     for job, name in db.execute(HOOKS["completed_since"], (since_ms,)).fetchall():

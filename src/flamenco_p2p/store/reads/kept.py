@@ -90,7 +90,7 @@ class KeptReads(Reads):
 
     @query
     def finished_again(self, db: sqlite3.Connection, job: JobId) -> int:
-        """Return how many of a job's frames are made from raw passes."""
+        """Return how many of a job's frames were only composited, from saved render passes."""
         return len(db.execute(TASKS["finished_again"], (job,)).fetchall())
 
 

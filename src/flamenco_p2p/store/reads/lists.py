@@ -329,7 +329,7 @@ def _cell(
 
 
 def _with_shown_tasks(db: sqlite3.Connection, job: JobRow, cells: list[TaskCell]) -> list[TaskCell]:
-    """Note in the cells which task stands for each frame that several tasks render."""
+    """Note in the cells which task is shown for a frame, if several tasks render that frame."""
     if not cells or not (shared := _shared_frames(db, job.id, job.n_total)):
         return cells
 

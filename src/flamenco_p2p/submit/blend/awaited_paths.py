@@ -63,7 +63,7 @@ class AwaitedPaths:
     def check_frames(
         self, named: FileReference, target: str, same_frames: Callable[[], Container[object]]
     ) -> None:
-        """Note in `other_frames` if a path in the picture is not read strictly frame by frame.
+        """Note in `other_frames` if frame N may read any file at this path other than file N.
 
         `same_frames` returns the result of `same_frame_paths`.
         """
@@ -212,7 +212,7 @@ def _follows_frames(
 ) -> bool:
     """Return whether a node shows file N of its sequence in frame N, from `first` to `last`."""
     address = node[b"storage"] if blend.structure(node) == b"bNode" else None
-    # Blender 5 uses the same address in several data-blocks, so only the owner is searched.
+    # In Blender 5 an address is unique only within a data-block, so only `owner` is searched.
     user = next((one for one in owner.pieces if one.addr_old == address), None)
     if user is None:
         return False

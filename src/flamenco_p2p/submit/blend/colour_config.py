@@ -21,7 +21,7 @@ _SOURCE: Final = re.compile(
 
 class ColourConfig(Struct, frozen=True):
     text: bytes
-    files: Mapping[str, Path]  # This maps each table's path beside the copy to its original file.
+    files: Mapping[str, Path]  # This maps each lookup table's new path to its original file.
 
 
 def read_colour_config(config: Path) -> ColourConfig:

@@ -53,7 +53,7 @@ def composed_scenes(blend: Blend, scene: DataBlock) -> list[DataBlock]:
     if scene.head.has_field(_STACK):
         used = [0 for node in first if node[b"idname"] == b"NodeGroupInput"]
         layers = nodes(blend, scene, b"CompositorNodeRLayers")
-    else:  # Without the stack of effects, Blender renders nothing for nodes in groups.
+    else:  # Before Blender had a stack of effects, it rendered no layers for nodes in groups.
         used, layers = [], _unmuted(blend, own[0], b"CompositorNodeRLayers") if own else []
     used += [node[b"id"] for node in layers]
     if not first:  # The scene has no nodes, or they are in another file, so it is rendered itself.

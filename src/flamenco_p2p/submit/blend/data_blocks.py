@@ -291,7 +291,8 @@ class ReferenceKind(StrEnum):
     LISTED = "listed"  # The path names a folder, and the files in it are listed by name.
     BESIDE = "beside"  # Blender derives this folder's path, for example from that of the .blend.
     BUILT = "built"  # The text may be a path, or the beginning of a path that the scene completes.
-    NO_FILE = "no file"  # A packed library's former path is only the start of its relative paths.
+    # The library is packed, and needs no file. Its path only says where its relative paths start.
+    NO_FILE = "no file"
 
 
 class FileReference(NamedTuple):
