@@ -78,14 +78,15 @@ class NewVersion(NamedTuple):
 
     changes: ChangedFrames
     keep: dict[str, Any] | None = None  # This has the fields of `farm.kept.Keep`.
-    stale_frames: str = ""  # These frames are kept on request, although they may have changed.
+    # The artist has asked to keep these frames, although their pictures may have changed.
+    stale_frames: str = ""
     keys: StoredKeys | None = None
     obstacle: str = ""  # This sentence tells the artist why no frames can be reused.
     # These frames are only kept if their old files have the channels and depth for the video.
     for_video: Mapping[int, PixelFormat] = {}
     # Each frame that can be made from raw passes maps to the earlier job's id and frame.
     raw_passes: Mapping[int, tuple[str, FinishedFrame]] = {}
-    # These frames would need no render if their raw passes had been saved.
+    # These frames could be made from raw passes without a render, had those passes been saved.
     lacking_raw_passes: Set[int] = frozenset()
     doubts: Doubts = Doubts()
 
@@ -111,7 +112,8 @@ class _Earlier(NamedTuple):
 
 
 class _Frames(NamedTuple):
-    covered: set[int]  # For these frames, the version supersedes all older versions.
+    # This version of the shot is responsible for these frames, so older versions do not count.
+    covered: set[int]
     finished: set[int]  # These are the covered frames that the version has made by now.
 
 
@@ -119,13 +121,16 @@ class _Proof(NamedTuple):
     same: set[int]  # These frames are proved to be unchanged.
     causes: list[str]  # Each phrase names something that has changed.
     obstacle: str = ""  # This sentence says why no frame can be proved unchanged.
-    is_current: bool = False  # Nothing besides the pictures differs, such as range or sound.
+    is_current: bool = False  # True if nothing besides the pictures, like range or sound, differs.
 
 
 async def ask(
     context: SubmissionContext, wanted: SubmissionWanted, scan: ScanResult | None = None
 ) -> NewVersion:
-    """Validate a client's request, and return the frames that it would keep. Raises `FarmError`."""
+    """Validate a submission, and plan which frames it would keep from an earlier version.
+
+    Raises `FarmError`.
+    """
     parse_submitted_job(bytes(wanted.job))
     if wanted.only_frames and scan is None:  # The scan tells the size of the new pictures.
         path, _ = await checked_blend(wanted.blendfile)
@@ -165,7 +170,7 @@ async def new_version(
 async def by_keys(
     context: SubmissionContext, estimate: NewVersion, submitted: Submitted
 ) -> NewVersion:
-    """Refine the estimate of kept frames by their keys, once the job's files are stored.
+    """Refine the estimate of kept frames by comparing the frames' keys, once the files are stored.
 
     Raises `FarmError`.
     """
@@ -222,7 +227,7 @@ async def _was_saved(wanted: SubmissionWanted, scan: ScanResult) -> bool:
 async def _decided(
     comparison: Comparison, search: KeySearch, estimate: NewVersion, frames: set[int]
 ) -> NewVersion:
-    """Keep each frame whose key an earlier version has.
+    """Keep each frame whose key, the digest of its evaluated scene, an earlier version has.
 
     For frames without a key, the estimate from comparing files still holds, unless a key has
     contradicted that estimate in another frame.
@@ -269,7 +274,7 @@ async def _decided(
 async def _after_miniatures(
     version: NewVersion, check: MiniatureCheck, frame_s: float, frames: set[int]
 ) -> NewVersion:
-    """Check the doubtful frames with small test renders. After one difference, reuse nothing."""
+    """Check doubtful reused frames with small test renders. If one differs, reuse no frame."""
     doubts = version.doubts
     if not (doubts.frames and is_check_wanted()):
         return version
@@ -315,7 +320,8 @@ async def _by_files(comparison: Comparison, new: JobSource, scan: ScanResult | N
         proof = _Proof(set(), proof.causes, _SAVED_MEANWHILE)
     kept = usable if only else usable & proof.same
     keep = {"job_id": old.job_id, "frames": format_frames(kept), "proved": not only}
-    # If the files cannot be compared, the artist's choice of frames is trusted: nothing is stale.
+    # A kept frame is stale if its picture may have changed. If the files cannot be compared, the
+    # artist's choice of frames is trusted, and no further frame becomes stale.
     stale = kept & await comparison.stale_frames(old)
     stale |= kept - proof.same if proof.causes and not proof.obstacle else set()
     if only and (old.frames & frames) - only - kept:
@@ -414,9 +420,10 @@ async def _last_version(
 
 
 async def _frames_on_request(comparison: Comparison, old: JobSource) -> _Frames | None:
-    """Return the frames that `--only` can keep from a job; None if the job does not count.
+    """Return the frames that `--only` can keep from a job; None if the job cannot supply any.
 
-    An unfinished job counts, because frames of an older job would undo the fix that it renders.
+    An unfinished job is not passed over, because frames of an older job would undo the fix that it
+    renders.
     """
     status = await comparison.status(old.job_id)
     if status == "completed":
@@ -431,7 +438,8 @@ async def _frames_on_request(comparison: Comparison, old: JobSource) -> _Frames 
 async def _comparable_frames(comparison: Comparison, old: JobSource) -> _Frames | None:
     """Return the frames of a completed job that were made from its own files; None for other jobs.
 
-    Frames that the job has kept on request are left out, as they show an older file.
+    Frames that the artist has had the job keep without proof are left out, as they show an older
+    file.
     """
     if await comparison.status(old.job_id) != "completed":
         return None
@@ -470,7 +478,9 @@ async def _obstacle(
     for job_id in awaited_ids(new.job):
         if await comparison.status(job_id) != "completed":
             return "The job may read results that another one has yet to make."
-    if old.output:  # Delivered frames are on record, so the farm notices if they are replaced.
+    # If results are delivered, and not saved to a shared folder, the farm notices by its own
+    # records that frames were replaced.
+    if old.output:
         return ""
     cause = await comparison.replaced(old, earlier)
     return cause and f"In the shared folder, {cause}."

@@ -37,7 +37,7 @@ def has_same_settings(old: JobSource, new: JobSource) -> bool:
 
 
 def other_surroundings(old: JobSource, new: JobSource) -> list[str]:
-    """Name what else than files and settings differs between two jobs, such as their add-ons."""
+    """Name the differences of two jobs apart from files and settings, such as their add-ons."""
 
     def facts(source: JobSource) -> dict[str, object]:
         job, wanted = source.job, source.wanted
@@ -61,8 +61,8 @@ async def frames_of_submitted_files(
 ) -> set[int]:
     """Return the frames of a job that show its files as they were at the submission.
 
-    This leaves out frames that were kept on request, and frames that were rendered after a file
-    in a shared folder was saved again.
+    This leaves out frames that the artist had the job keep without proof, and frames that were
+    rendered after a file in a shared folder was saved again.
     """
     proved = [one for one in frames if one.is_proved]
     if old.output:  # The job's files were copied, so later saves cannot have affected it.

@@ -39,11 +39,13 @@ T = TypeVar("T")
 
 AT_ONCE: Final = 4
 CHUNK_FILES: Final = 64
-# Chunks of files are kept small, because other machines get a chunk only once all of it is stored.
+# Files are stored in small groups, because other machines get a group only once all of it is
+# stored.
 CHUNK_BYTES: Final = 8 * 1024 * 1024
 TIMESTAMP_TOLERANCE_NS: Final = 2 * 10**9  # Some disks store times only to two seconds.
 TRIES: Final = 6
-RECHECK_AFTER_S: Final = 300.0  # Stored blobs are safe from cleanup for this long.
+# Stored blobs are safe from cleanup for this long. A longer upload checks that they still exist.
+RECHECK_AFTER_S: Final = 300.0
 # An upload waits this long for a drive that hangs, since giving up wastes what was read.
 PATIENCE_S: Final = 10.0
 SPEED_WINDOW_S: Final = 5.0
@@ -242,7 +244,7 @@ def _current_content(earlier: FileVersion) -> FileVersion:
     try:
         return present_version(earlier.path, earlier.edits)
     except OSError as error:
-        path = Path(os.fsdecode(earlier.path))  # with other slashes on Windows
+        path = Path(os.fsdecode(earlier.path))  # `Path` gives the message backslashes on Windows.
         why = error.strerror or error
         raise Refused(f"“{path}” can no longer be read: {why}.", remedy="Submit again.") from error
 

@@ -11,8 +11,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, Protocol, TypeVar
 
-FINAL_STATES: Final = frozenset({"done", "failed", "aborted"})  # A submission ends in these states.
-# A job ends in these statuses.
+FINAL_STATES: Final = frozenset({"done", "failed", "aborted"})
 FINAL_STATUSES: Final = frozenset({"completed", "failed", "canceled", "deleted"})
 RETRY_S: Final = 0.5
 

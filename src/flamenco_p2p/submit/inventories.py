@@ -37,7 +37,8 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.system.tools import NO_WINDOW
 
-FOLDER: Final = "fingerprints"  # Released versions store inventories under this name.
+# This is the inventories' former name, which released versions use for the folder.
+FOLDER: Final = "fingerprints"
 _COMMAND: Final = (sys.executable, "-P", "-m", "flamenco_p2p.submit.blend.inventory_child")
 _FIRST_FRAMES_S: Final = 5.0
 # The child yields to renders, but must not starve: it has to read a file before the next save.
@@ -59,7 +60,8 @@ async def keep(sources: JobSources, source: JobSource, turn: asyncio.Lock | None
         await asyncio.to_thread(_forget_oldest, sources)
         await asyncio.to_thread(_start_detached, order)
         return
-    # Nobody can overwrite the stored copies, so the job's first frames may go first.
+    # If all .blend files have stored copies, which nobody can overwrite, there is no hurry. Then
+    # the job's first frames get the processor first.
     if len(source.copies) == len(kept):
         await asyncio.sleep(_FIRST_FRAMES_S)
     async with turn:

@@ -37,7 +37,7 @@ def overrides_of(job: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def overridden_paths(overrides: Mapping[str, Any], blendfile: Path) -> dict[str, tuple[str, bool]]:
-    """Return, for each override that may name a file, the absolute path and if it surely is one."""
+    """Map each override that may name a file to its absolute path, and whether it surely is one."""
     return {
         name: (absolute(text, blendfile.as_posix()), is_sure)
         for name, (text, is_sure) in input_paths(overrides).items()

@@ -44,7 +44,7 @@ from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.wire.job_types import AvailableJobSetting, AvailableJobType
 
 AskNode = Callable[[dict[str, Any]], Awaitable[bytes]]
-"""Asks the waiting Blender of this machine's node. Returns its answer, or b"" without one."""
+"""Asks the Blender that the local node has started in advance. Returns its answer, or else b""."""
 
 IDLE_S: Final = 300.0
 
@@ -154,7 +154,8 @@ class OpenScene:
         `idle_s` and `on_wait` work as in `evaluate`.
         """
         request = ContentsQuestion(blendfile=str(self.blendfile), contents=True, stays=True)
-        # If a new Blender takes over from the node's Blender midway, it must keep running, too.
+        # The node's Blender may fail to answer later. The Blender that is started in its place must
+        # then keep running for further requests, too.
         self.stays = True
         found = await self._ask_node(request, Contents)
         return found or await self._ask_blender(request, Contents, idle_s, on_wait)

@@ -45,8 +45,8 @@ FOLDER: Final = "job-sources"
 MAX_RECORDS: Final = 10_000
 MAX_BYTES: Final = 500 * 1024**2
 
-# These limit the bytes that are read only to get digests: before a submission is answered, and
-# afterwards in a node.
+# These limit the bytes of a job's files that are read only to get digests. The first limit applies
+# before a submission is answered, and the second afterwards, in a node.
 HASHED_AT_ONCE_BYTES: Final = 8 * 1024**2
 HASHED_LATER_BYTES: Final = 2 * 1024**3
 
@@ -67,7 +67,8 @@ class JobSource(Struct, frozen=True, kw_only=True, dict=True):
     picture: Picture | None = None
     sounds: tuple[bytes, ...] = ()  # The scene uses these files only as sounds.
     copies: dict[str, bytes] = {}  # This maps a .blend's SHA-256 to the path of its stored copy.
-    stale_frames: str = ""  # These frames were kept on request, although they may have changed.
+    # The artist has asked to keep these frames, although their pictures may have changed.
+    stale_frames: str = ""
     reverted_ms: int = 0  # This is when the artist last went back to this version; 0 means never.
 
     @classmethod
@@ -146,7 +147,9 @@ def source_of(
     ]
     requested = msgspec.json.decode(wanted.job)
     asked = requested.get("settings", {}).get(OUTPUT_PATH_SETTING)
-    if asked and not stored:  # The farm may have replaced the shared folder by a variable.
+    # In a shared folder, use the requested output path, as the farm may have replaced the folder in
+    # the job's own path by a variable.
+    if asked and not stored:
         named = Path(str(settings.get(OUTPUT_PATH_SETTING))).parent.name
         folders = [str(Path(asked).parent).replace("{timestamp}", named)]
     files = {one.path: one for one in (*colour_sources(wanted.profile), *scan.files)}.values()

@@ -56,7 +56,8 @@ from flamenco_p2p.wire.json import decode
 
 # The farm marks a result by a checksum in its timestamp, which may shift the time by this much.
 _MARK_MS: Final = 1000
-# If a job's timestamped folder exists already, the names of this many later seconds are tried.
+# If a job's timestamped folder exists already, the timestamp is advanced by one second, up to this
+# many times.
 _MOST_FOLDERS: Final = 60
 _TIMESTAMP: Final = "{timestamp}"
 
@@ -121,7 +122,8 @@ class KeptFrameFiles:
             found |= await self._restamped(of_job, origins)
         checked: list[int] = []
         if keep.proved and is_check_wanted():
-            # A render cannot be compared with a retouch, so another frame is checked instead.
+            # Some kept frames are rendered again as a check. A retouched picture would always
+            # differ from the render, so other frames are chosen.
             retouched = {at for at, some in found.items() if any(one.is_retouched for one in some)}
             others = [frame for frame in frames if frame not in retouched]
             checked = checked_frames(others, wanted, found.keys() - retouched, self._doubts)
@@ -284,7 +286,6 @@ class KeptFrameFiles:
         return {frame: files for frame, files in found.items() if frame not in self.unsuited}
 
     def _path_of(self, file: _OldFile) -> Path | None:
-        """Return where this machine can read a file, if anywhere."""
         if file.source is not None:
             return Path(os.fsdecode(file.source.path))
         blob_path = self._context.blob_path
@@ -313,7 +314,8 @@ class KeptFrameFiles:
             if file.source is None:
                 return bool(self._stored and file.blob and all(has_each([file.blob])))
             is_taken = not (self._stored or _is_in_place(file)) and os.path.lexists(file.target)
-            # A changed file with the farm's mark is no retouch, but the result of another job.
+            # A changed file with the farm's mark in its timestamp is no retouch, but the result of
+            # another job.
             is_wrong = file.is_retouched and has_output_mark(os.fsdecode(file.source.path))
             return not (is_taken or is_wrong)
 
@@ -359,7 +361,7 @@ class KeptFrameFiles:
         ]
 
     def _places_of_copies(self, pictures: list[Path]) -> dict[Path, Path]:
-        """Choose where the old pictures go that the check compares with. Blocks.
+        """Choose the paths of the old pictures that newly rendered frames are checked with. Blocks.
 
         They get a hidden folder beside the .blend if possible. Older workers only look for them
         beside the new pictures.
@@ -395,7 +397,8 @@ def _delivered_file(folder: str, made: AnyJson, result: OutputFile, target: str)
 def _shared_files(frame: FinishedFrame, targets: list[str]) -> list[_OldFile | None]:
     """Locate the files of an earlier frame in a shared folder; a missing file is None. Blocks.
 
-    The farm has no digests of such files, so their times and marks tell which are retouched.
+    The farm has no digests of such files. So their modification times, and the checksum that the
+    farm hides in these times, tell which files are retouched.
     """
     files: list[_OldFile | None] = []
     for path, target in zip(frame.paths, targets, strict=True):
@@ -408,7 +411,10 @@ def _shared_files(frame: FinishedFrame, targets: list[str]) -> list[_OldFile | N
 
 
 def _present(path: str) -> NeededFile | None:
-    """Return a file unless it is missing or empty. Its `place` serves only as a key. Blocks."""
+    """Describe the file at a path; None if it is missing or empty. Blocks.
+
+    The `place` of the returned file only serves to identify it.
+    """
     try:
         file = NeededFile.of(path, rules.place_to_compare(path))
     except OSError:

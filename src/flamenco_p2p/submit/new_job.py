@@ -19,7 +19,7 @@ SCRIPT_JOB_TYPE = "run-script"
 @dataclass(frozen=True, kw_only=True)
 class NewJob:
     job_type: str = DEFAULT_JOB_TYPE
-    etag: str = ""  # This is the etag of the job type.
+    etag: str = ""  # This hash identifies the version of the job type.
     name: str = ""
     settings: Mapping[str, Any] = field(default_factory=dict)
     overrides: dict[str, Any] = field(default_factory=dict)
@@ -33,7 +33,8 @@ class NewJob:
     saved_by: tuple[int, int] | None = None  # This version of Blender has saved the .blend.
     same_blender_only: bool = False
     allow_cpu: bool = False  # Machines without a suitable card may render a scene set to GPU.
-    holds: bool | None = None  # Identical frames are rendered once. None means `holds_by_default`.
+    # If this is true, identical frames are rendered only once. None means `holds_by_default`.
+    holds: bool | None = None
     set: Mapping[str, Any] | None = None  # This has the fields of `farm.jobs.SetMember`.
     keep: Mapping[str, Any] | None = None  # This has the fields of `farm.kept.Keep`.
 

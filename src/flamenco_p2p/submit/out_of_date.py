@@ -58,7 +58,8 @@ from flamenco_p2p.wire.shots import ShotsWanted
 from flamenco_p2p.wire.submissions import Recipe
 
 _WITHOUT_RESULT: Final = frozenset({"failed", "canceled", "deleted"})
-# A result may arrive on this machine this long after its task, or the job that read it, has ended.
+# A result's file may be saved on this machine this long after the end of the task that made it, or
+# of the job that read it.
 _SAVING_S: Final = 10.0
 _ALWAYS_HASHED_BYTES: Final = 1024**2
 _NOT_RENDERED: Final = "not rendered from this path on this machine yet"
@@ -87,7 +88,8 @@ Labels = dict[str, str]
 class Verdict(NamedTuple):
     causes: list[str]  # These say why the file is out of date; the list is empty if it is not.
     current: list[JobSource]  # These jobs of the file are still up to date.
-    due: list[Labels] | None  # These combinations must be rendered; None means all of them.
+    # These jobs, named by scene, camera and so on, must be rendered. None means all of the file's.
+    due: list[Labels] | None
 
 
 class FileChanges(NamedTuple):
@@ -157,7 +159,7 @@ class Comparison:
         return Verdict([*dict.fromkeys(causes)], current, due)
 
     async def outdated_scenes(self, path: Path) -> list[str]:
-        """Return the scenes whose last job is out of date, if the file had jobs of several."""
+        """Return a .blend's scenes whose last job is out of date; none unless several had jobs."""
         earlier = await asyncio.to_thread(self.sources.find, paths=[path])
         last = {one.job["settings"].get("scene"): one for one in reversed(earlier)}
         scenes = [name for name in last if name]
@@ -166,7 +168,10 @@ class Comparison:
     async def _combinations(
         self, earlier: Sequence[JobSource], wanted: Recipe
     ) -> list[Labels] | None:
-        """Return the labels of each job that a request makes; None if only Blender can tell."""
+        """Return the labels, such as scene and camera, of each job that a request would make.
+
+        Returns None if Blender would have to open the file to tell.
+        """
         if not (wanted.each or wanted.draft):
             return [{}]
         for source in earlier:
@@ -188,7 +193,7 @@ class Comparison:
     async def _last_job(
         self, earlier: Sequence[JobSource], differs: Callable[[JobSource], list[str]]
     ) -> JobSource | str:
-        """Return the newest matching job that is completed or under way, or else a reason."""
+        """Return the newest matching job that is completed or under way, or why there is none."""
         lost, other = [], []
         for source in earlier:
             if keys := differs(source):
@@ -218,7 +223,7 @@ class Comparison:
             "overrides": recipe.overrides,
             "conditions": conditions,
         }
-        if "metadata" in same:  # The file may use another engine by now.
+        if "metadata" in same:  # The render engine is left out, as it may have changed.
             same["metadata"] = {k: one for k, one in job["metadata"].items() if k != "engine"}
         return ShotsWanted(
             paths=(wanted.blendfile,), job=same, scene_output=recipe.scene_output, way=wanted.way,
@@ -295,7 +300,9 @@ class Comparison:
                     causes.append(cause)
             newer = await self.newer(read, only_completed=True)
             if newer and newer.job_id == source.job_id:
-                continue  # A job can read its own earlier version, if a frame was open in Blender.
+                # The job is itself the newer version of the job that it reads. That happens if an
+                # earlier frame was open in Blender.
+                continue
             if newer and await self._ended_s(newer) > source.scanned_ms / 1000:
                 causes.append(f"{cause} into a new folder" if newer.has_own_folder else cause)
         reads = []
@@ -397,7 +404,7 @@ class Comparison:
             return ""
         if keys := await self.changed_overrides(source):
             return f"settings differ ({join_names(keys, 3)})"
-        # Only an override that affects no picture was added or removed.
+        # If the names of the overrides differ here, then only by overrides that affect no picture.
         if job.overrides.keys() != source.overrides.keys():
             return ""
         details = await self.farm.call(routes.FETCH_JOB_DETAILS, job.id)
@@ -460,7 +467,7 @@ class Comparison:
             # The last job with the same output path has rendered the skipped frames.
             if path_key(one.output_path) == path_key(source.output_path):
                 found = await self.of_job(one, source) or await self.other_frames(one, older)
-                # The newer job replaces or adds frames itself, so these causes do not count.
+                # The job `source` itself replaces or adds frames, so these causes are ignored.
                 filled = {REPLACED} if is_completed else {REPLACED, MISSING, _SKIPPED_MISSING}
                 return [cause for cause in found if cause not in filled]
         return []
@@ -481,7 +488,8 @@ class Comparison:
             for path, one in newest.items()
             if not (is_frame_of_video(path) or is_inside(f"{source.output}/{path}", tests))
         ]
-        if not any(map(is_frame_of_video, newest)):  # Otherwise the video is the job's main result.
+        # If the job's frames stay, only they are checked. Otherwise its video is the main result.
+        if not any(map(is_frame_of_video, newest)):
             kept = [one for one in kept if one.frame is not UNSET] or kept
         if await drives.run(folder, _lost_files, source.output, kept):
             return MISSING
@@ -631,7 +639,7 @@ def _waits_for_all(source: JobSource) -> bool:
 
 
 def _result_folders(source: JobSource) -> list[str]:
-    """Return a job's result folders, except any that contains its .blend and thus other files."""
+    """Return a job's result folders, except any that contains its .blend and thus inputs, too."""
     return [one for one in source.folders if not is_inside(source.wanted.blendfile, one)]
 
 

@@ -1,4 +1,4 @@
-"""Check a .blend, its files and its output folder before a submission, which repeats the steps."""
+"""Check a .blend, its files and its output folder in advance. The submission checks them again."""
 
 from __future__ import annotations
 
@@ -130,7 +130,7 @@ async def complete_scan(
     scan: ScanResult, blendfile: Path, output: str, profile: wire.BlenderProfile, folder: Path, *,
     copies_files: bool, paths_differ: bool,
 ) -> None:  # fmt: skip
-    """Add to a scan the problems of the output folder, and what the artist's Blender brings."""
+    """Add to a scan the output folder's problems, and the artist's add-ons and colour settings."""
     if output and (problem := await drives.run(output, output_folder_problem, output)):
         # The problem blocks the job only if this machine itself must write the results there.
         scan.problems.append(msgspec.structs.replace(problem, blocks=copies_files))
@@ -169,7 +169,7 @@ def output_folder_problem(folder: str) -> wire.Problem | None:
                 warnings.UNWRITABLE, folder, why=f"“{existing}” is not a folder"
             )
         _test_write(existing, path.relative_to(existing))
-    except (OSError, ValueError) as error:  # the name may have invalid characters
+    except (OSError, ValueError) as error:  # `ValueError` means invalid characters in the name.
         why = "the disk is full" if is_disk_full(error) else file_error_text(error)
         return problems.problem(warnings.UNWRITABLE, folder, why=why)
     return None
@@ -185,5 +185,6 @@ def _test_write(folder: Path, subfolder: Path) -> None:
             file.write(_TEST_DATA)
             flush_open(file.fileno())
     finally:
-        # The folder needs no mark of ownership, as this function has just made it.
+        # The folder is deleted without the usual hidden file that marks it as this program's, as
+        # this function has just made it.
         delete_tree(test_folder, ignore_errors=True, has_other_record=True)

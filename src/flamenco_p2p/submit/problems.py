@@ -37,7 +37,8 @@ def problem_of(notice: Notice, *, blocks: bool = False) -> Problem:
         used_by=texts.get("used_by", ""),
         sentence=shown.details,
         remedy=shown.remedy,
-        # With `found_at`, the add-on would fix the path in the open file instead of the library.
+        # A path within a library gets no `found_at`, or the add-on would try to fix it in the open
+        # file instead of the library.
         found_at="" if library else texts.get("there", ""),
         library=library,
         notice=notice,

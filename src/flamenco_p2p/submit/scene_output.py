@@ -21,9 +21,10 @@ from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.scan_messages import NeededFile, ScanResult
 from flamenco_p2p.system import drives
 
-# Skipped frames are copied only up to this size, as each machine waits for them before it renders.
+# Frames that a job skips because they exist already are copied for its preview video. They are
+# limited to this size, as each machine waits for them before it renders.
 MAX_SKIPPED_BYTES: Final = 500_000_000
-_FOLDER: Final = "skipped-frames"  # The skipped frames go into this folder of the checkout.
+_FOLDER: Final = "skipped-frames"  # The existing frames go into this folder of the checkout.
 
 
 def add_scene_output(scan: ScanResult, settings: Mapping[str, Any]) -> dict[str, Any]:

@@ -25,14 +25,14 @@ class ShotsOrder(Struct, frozen=True, kw_only=True):
     id: str
     data_dir: bytes
     wanted: ShotsWanted
-    # To render a job again, `only` has the labels of its combination, and `scene` names its scene.
+    # To render one job of a set again, `only` has that job's labels, and `scene` names its scene.
     # The scene is needed because the file may open with another scene by now.
     only: list[dict[str, str]] | None = None
     scene: str = ""
 
 
 class ShotsRun:
-    """Runs one order in a child process. `view` has its progress, and `changed` signals news."""
+    """Submits an order's files in a child process. `changed` signals new progress in `view`."""
 
     def __init__(self, order: ShotsOrder, group: asyncio.TaskGroup) -> None:
         self.view = ShotsSubmission(id=order.id)

@@ -154,7 +154,7 @@ class SubmissionRun:
             await self._record(job_sources.HASHED_LATER_BYTES if self._context.outlasts else 0)
 
     async def _record(self, hashed_bytes: int) -> None:
-        """Record what the job was made from. If that fails, it merely counts as out of date."""
+        """Record what the job was made from. Without a record, it merely counts as out of date."""
         if self._source is None or self._context.sources is None:
             return
         sources = job_sources.JobSources(self._context.sources, self._context.digests)
@@ -255,7 +255,7 @@ class SubmissionRun:
             )
 
     async def _keep_frames(self, job: AnyJson) -> list[CheckedFrame]:
-        """Add the files of kept frames to the job, and return the frames that will check them.
+        """Add the files of kept frames to the job; return the frames to render again as a check.
 
         Frames that cannot be kept are rendered, and a problem says why.
         """
@@ -284,7 +284,7 @@ class SubmissionRun:
         return files.checked
 
     def _finish_again(self, job: AnyJson) -> set[int]:
-        """Tell the job which due frames can be made from raw passes, and return those frames."""
+        """Tell the job which frames it can make from raw passes, not by rendering; return them."""
         changes = self._view.changes
         due = listed_frames(changes.frames) if changes else ()
         frames = {frame: self._raw_passes[frame] for frame in due if frame in self._raw_passes}
@@ -302,7 +302,10 @@ class SubmissionRun:
         return finished
 
     async def _reuse_frames(self, job: AnyJson) -> None:
-        """Add the frames from earlier versions to the job, with the plan for their check."""
+        """Add the frames from earlier versions to the job, and a plan to verify some by rendering.
+
+        These are the kept frames, and the frames that are made from raw passes.
+        """
         checked = await self._keep_frames(job) if job.get("keep") else []
         finished = self._finish_again(job)
         if checked or (finished and is_check_wanted()):
@@ -397,7 +400,8 @@ class SubmissionRun:
         )  # fmt: skip
         scan = await scan_for_job(job, run, early.result if early and fits else None)
         if not awaited_ids(job):
-            # This comes first, as the artist must not be offered to submit such a job anyway.
+            # This comes before the other problems, as the artist must not be offered to submit
+            # a job whose every frame would fail.
             refuse_missing_overrides(scan.problems)
         self._scan_result = scan
         if wait_for_whole_jobs(job, scan.other_frames, is_shared=shared is not None):
@@ -455,7 +459,7 @@ class SubmissionRun:
 
 
 def _endless_pauses() -> Iterable[float]:
-    return chain((0.5, 1.0, 2.0), repeat(4.0))  # The artist can cancel at any time.
+    return chain((0.5, 1.0, 2.0), repeat(4.0))  # Retrying forever is safe: the artist can cancel.
 
 
 def _read_job(request: wire.SubmissionWanted) -> AnyJson:

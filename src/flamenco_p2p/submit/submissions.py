@@ -44,9 +44,10 @@ class Submissions:
         self.context = context
         self._entries: dict[str, _Entry] = {}
         self._shots: dict[str, ShotsRun] = {}
-        self._reading = asyncio.Lock()  # The waiting Blender opens one file at a time.
+        # The Blender that was started in advance can read only one file at a time.
+        self._reading = asyncio.Lock()
         self._group: asyncio.TaskGroup | None = None
-        # Only the newest preparation is kept, together with the path of its .blend.
+        # This is the scan that was begun for the newest announced submission, with its .blend.
         self._prepared: tuple[str, asyncio.Task[EarlyScan | None]] | None = None
 
     async def run(self) -> None:
@@ -65,7 +66,7 @@ class Submissions:
         return not (is_over and all(run.task.done() for run in self._shots.values()))
 
     def begin_shots(self, order: ShotsOrder) -> ShotsRun:
-        """Start to submit saved files, unless a submission has this id already."""
+        """Start to submit an order's .blend files, or return the running submission of its id."""
         if order.id not in self._shots:
             group = self._accept(sum(not run.task.done() for run in self._shots.values()))
             for old in [key for key, run in self._shots.items() if run.task.done()][:-MAX_KEPT]:
@@ -82,10 +83,7 @@ class Submissions:
         return self._shots[key]
 
     def _accept(self, under_way: int) -> asyncio.TaskGroup:
-        """Return the task group if another submission may start, or raise an error that says why.
-
-        The error is `TemporarilyUnavailable`.
-        """
+        """Return the task group if another submission may start; else `TemporarilyUnavailable`."""
         if self._group is None:
             raise TemporarilyUnavailable(
                 "This node is shutting down.", remedy="Try again when it is running."
@@ -98,7 +96,10 @@ class Submissions:
         return self._group
 
     async def expect(self, request: wire.ExpectedSubmission) -> bool:
-        """Prepare a submission that will begin soon; return whether Blender can read its scene."""
+        """Prepare a submission that will begin soon.
+
+        Return whether the node has a running Blender that `read_scene` can ask about the scene.
+        """
         if self._group is not None:
             preparation = self._group.create_task(prepare(request, self.context))
             self._prepared = request.blendfile, preparation

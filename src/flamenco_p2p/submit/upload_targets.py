@@ -38,7 +38,7 @@ class DiskSpace(Protocol):
         """Keep all blobs that are stored or found while this context is open."""
 
     async def spare_bytes(self) -> int:
-        """Return how much fits without deleting anything."""
+        """Return how many more bytes fit without deleting anything."""
 
     async def make_room(self, size: int) -> None:
         """Make room for `size` bytes. Raises `TemporarilyUnavailable` if that is impossible."""
@@ -99,7 +99,7 @@ class RemoteUploadTarget:
         return nullcontext()
 
     async def spare_bytes(self) -> int:
-        """Return an unlimited size: the node checks it during the upload."""
+        """Return an unlimited size: the other node checks its space during the upload."""
         return sys.maxsize
 
     async def make_room(self, size: int) -> None:

@@ -103,7 +103,8 @@ def narrowed(each: Each, wanted: Sequence[Mapping[str, str]]) -> Each:
         labels = [one[axis] for one in wanted if axis in one]
         if axis != "variant":
             needed[axis] = labels
-        elif each[axis] != ALL:  # A variant's label may also list override values and the draft.
+        # A variant's label may also list override values and "Draft", so names are searched in it.
+        elif each[axis] != ALL:
             names = f", {', '.join(labels)}, ".lower()
             needed[axis] = [one for one in each[axis] if f", {one.lower()}, " in names]
     return needed
@@ -129,7 +130,7 @@ def _chosen(noun: str, wanted: Sequence[str], known: Collection[str]) -> list[st
 def _axes(
     name: str, scene: SceneContents, each: Each, variants: Variants, *, draft: bool
 ) -> Iterator[list[Combination]]:
-    """Yield a list of choices for each axis. Where overrides conflict, the later axis wins."""
+    """Yield a list of choices for each of the `AXES`. The later axis wins if overrides conflict."""
 
     def own(axis: str, known: Collection[str], every: Sequence[str]) -> list[str]:
         wanted = every if each[axis] == ALL else each[axis]
@@ -239,7 +240,8 @@ def download_folders(
         own = {path.casefold() for path in paths}
     else:
         own = {path.rpartition("/")[0].casefold() for path in paths} - {""}
-    # Jobs of different .blend files may use the same folder for their passes.
+    # Jobs of different .blend files always get subfolders, as their File Output nodes may save into
+    # the same folder.
     if len(own) == len(paths) and not any("file" in one for one in labels):
         return [""] * len(paths)
     return distinct_folders([" ".join(one.values()) or "job" for one in labels])
@@ -271,7 +273,7 @@ def in_subfolder(settings: Mapping[str, Any], folder: str) -> dict[str, Any]:
     if video:
         changed["video_folder"] = str(Path(video, folder))
     if "output_rules" in settings:
-        # `camera` is the workers' name for the subfolder of File Output nodes and scripts.
+        # Workers give File Output nodes and scripts the subfolder that the rule `camera` names.
         rules = dict(parse_qsl(settings["output_rules"])) | {"camera": folder}
         if "root" in rules:
             # Otherwise a script that sets the output path would give all jobs the same path.

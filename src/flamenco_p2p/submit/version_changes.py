@@ -57,7 +57,7 @@ async def changes_in(comparison: Comparison, source: JobSource) -> str:
 
 
 async def _version_before(comparison: Comparison, source: JobSource) -> JobSource | None:
-    """Return the last earlier job of the same shot, scene and combination that was completed."""
+    """Return the last completed earlier job of the same shot, scene, camera, layer and variant."""
     found = await comparison.versions_of(source)
     earlier = [one for one in found if one.scanned_ms < source.scanned_ms]
     series = await _series(comparison, source)

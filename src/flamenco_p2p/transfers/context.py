@@ -18,7 +18,7 @@ from flamenco_p2p.transfers.download import Downloader
 
 class TransferContext(Struct, frozen=True):
     node: NodeId  # The id of the node that runs this code.
-    platform: str  # The operating system decides which file names are valid.
+    platform: str  # This node's operating system, which decides what file names are valid.
     up: Callable[[], Set[NodeId]]  # Returns the reachable nodes, including this node.
     files: FileReads
     blobs: BlobStore

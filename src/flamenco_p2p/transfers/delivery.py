@@ -50,9 +50,11 @@ from flamenco_p2p.transfers.stalls import Transfer
 log = logging.getLogger(__name__)
 
 CHECK_EVERY_S: Final = 10.0
-CHECK_SOON_S: Final = 0.5  # The short delay lets one check cover machines that return together.
-MIN_PAUSE_S: Final = 0.1  # Two checks are at least this far apart.
-AT_ONCE: Final = 4  # This limits the downloads of all jobs, and the groups that each job delivers.
+# A check for undelivered results waits this long, so that it covers machines that return together.
+CHECK_SOON_S: Final = 0.5
+MIN_PAUSE_S: Final = 0.1  # Checks for undelivered results are at least this far apart.
+# This many downloads run at once in total, and each job delivers this many groups of tasks at once.
+AT_ONCE: Final = 4
 GROUP_SIZE: Final = 50  # The results of up to this many tasks are delivered together.
 IDLE_TIMEOUT_S: Final = 5.0
 FIRST_PAUSE_S: Final = 5.0
@@ -84,17 +86,18 @@ class Delivery(TransferPart):
         self._title = title
         self._downloads = asyncio.Semaphore(AT_ONCE)
         self._wake_up = asyncio.Event()
-        # These tasks' results are delivered in the next round of their job.
+        # These tasks' results are due, and go into the next delivery that starts for their job.
         self._due = defaultdict[JobId, set[TaskKey]](set)
-        # The next round of these jobs follows a full check, so it has all undelivered results.
+        # For these jobs, a full check has put all undelivered tasks into `_due`.
         self._checked: set[JobId] = set()
         self._rounds: dict[JobId, asyncio.Task[None]] = {}
         self._check_all_at_s = self._checked_s = 0.0
-        # A job has an entry once it has claimed its output folder. None means an unknown folder.
+        # This maps each job to its output folder; None if this machine knows no folder for it.
         self._folders: dict[JobId, Path | None] = {}
-        # These tasks and epochs are delivered, but the farm's tables do not say so yet.
+        # These results are delivered, but the farm's tables do not say so yet. Each entry is a task
+        # and its epoch, which counts how often the task was requeued.
         self._delivered: set[tuple[TaskKey, int]] = set()
-        # This node is known to lack some result blobs of these tasks and epochs.
+        # This node is known to lack some blobs of these results, each named by task and epoch.
         self._not_downloaded: set[tuple[TaskKey, int]] = set()
         self._backoffs: dict[TaskKey, _Backoff] = {}
         # Each job with a newly delivered video maps to its output folder and the video's folder.
@@ -108,10 +111,10 @@ class Delivery(TransferPart):
         self._has_read_notices = False
         self._lost_folders: Mapping[JobId, Path] = {}
         self._renamed: dict[JobId, Path] = {}
-        # The lock keeps an outdated reading of the records from replacing a new entry.
+        # The lock keeps an outdated reading of the database from undoing a new `_renamed` entry.
         self._renamed_lock = threading.Lock()
         self._withheld: dict[JobId, str] = {}
-        # These renamed results are out of reach at present, as their whole folder is missing.
+        # These results were delivered under another name, and their whole folder is missing now.
         self._absent: set[Path] = set()
 
     def failure(self, job: JobId | None = None) -> str:
@@ -190,8 +193,8 @@ class Delivery(TransferPart):
     def _cancel_rounds(self, jobs: Iterable[JobId]) -> None:
         """Cancel the running deliveries of these jobs, and schedule a new check.
 
-        After a merge or a cancellation, a file on its way to a slow folder may no longer belong
-        there.
+        After a job was canceled, or two parts of a split farm have merged, a file on its way to a
+        slow folder may no longer belong there.
         """
         for job in jobs:
             self._rounds[job].cancel()
@@ -242,7 +245,7 @@ class Delivery(TransferPart):
             self._rounds[job].add_done_callback(partial(end, job))
 
     async def _check_all(self) -> None:
-        """Schedule a round for each job that has undelivered results or a folder to look into."""
+        """Schedule a delivery for each job with undelivered results, or a folder to look into."""
         self._checked_s = clock.steady_s()
         self._check_all_at_s = clock.aligned_within_s(CHECK_EVERY_S)
         await self._claim_output_folders()
@@ -266,8 +269,8 @@ class Delivery(TransferPart):
     async def _round(self, job: JobId, tasks: Sequence[TaskKey], *, is_check: bool) -> None:
         """Deliver the results of some tasks of a job.
 
-        `is_check` means that these are all of the job's undelivered tasks. Then the round also
-        looks into the folder, to update the notices and to delete the frames of a finished video.
+        `is_check` means that these are all of the job's undelivered tasks. Then the call also looks
+        into the folder, to update the notices and to delete the frames of a finished video.
         """
         slots, is_complete = asyncio.Semaphore(AT_ONCE), True
         for at in range(0, len(tasks), PAGE):
@@ -348,7 +351,9 @@ class Delivery(TransferPart):
             if backoff and clock.steady_s() < backoff.until_s and results.task not in probes:
                 continue
             if self._up().isdisjoint(results.holders) and not await self._is_downloaded(results):
-                continue  # Their node may be off for long, and must not hold up other results.
+                # All nodes with these results are off, perhaps for long. Waiting for them would
+                # hold up other results.
+                continue
             if backoff is None:
                 usual.append(results)
             else:
@@ -453,8 +458,8 @@ class Delivery(TransferPart):
                 await self._disk_cache.make_room(size, may_exceed_share=True)
                 needed = missing & {file.blob for file in files if not is_range_file(file.path)}
                 await self._downloader.fetch(needed, idle_timeout_s=IDLE_TIMEOUT_S)
-                # The ranges of a split image are not delivered, so their download is only a second
-                # copy. If it fails, `ResultRecovery` tries again.
+                # The parts of an image that several machines render are not delivered, so their
+                # download is only a second copy. If it fails, `ResultRecovery` tries again.
                 await self._downloader.fetch_available(
                     missing - needed, idle_timeout_s=IDLE_TIMEOUT_S
                 )
@@ -548,7 +553,8 @@ class Delivery(TransferPart):
             # The folder of an unmounted disk is not lost, as it comes back with the disk.
             output_folder.require_mounted(folder, disk)
             log.warning("“%s” was renamed or deleted before all results were there", lost)
-            # Record the loss for all unfinished jobs. They will find a new folder, and not notice.
+            # Record the loss for all unfinished jobs, because the folder is about to be made again,
+            # and they would not notice that their results are gone.
             unfinished = {one.job for one in self._jobs.values() if not one.ended}
             self._output_folders.lose_folder(lost, unfinished | {job})
             self._lost_folders = self._output_folders.lost_folders()
@@ -617,10 +623,10 @@ class Delivery(TransferPart):
         return await asyncio.to_thread(find, here)
 
     def _is_superseded(self, job: JobId, later: JobWithFiles, file: OutputFile) -> bool:
-        """Return whether `job` must give up its place to a file of the `later` job.
+        """Return whether a file of `job` must give way to the `later` job's file of that name.
 
-        That is so if `job` ranks lower or is deleted. The preview videos of unrelated scenes are an
-        exception, because they may share a name that nobody has chosen.
+        That is so if `job` has the lower `rank` or is deleted. The preview videos of unrelated
+        scenes are an exception, because they may share a name that nobody has chosen.
         """
         if (known := self._jobs.get(job)) is None:
             return True

@@ -45,17 +45,22 @@ log = logging.getLogger(__name__)
 CHECK_EVERY_S: Final = 60.0
 COUNT_S: Final = 600.0  # The blobs are counted rarely, as a million files take long.
 RECENT_S: Final = 600.0  # Partial downloads stay this long, as their task may begin again.
-KNOWN_AFTER_S: Final = 60.0  # By then, this node's copy of the farm's tables names a new result.
+# A new result appears in this node's copy of the farm's tables within this time.
+KNOWN_AFTER_S: Final = 60.0
 RETENTION_CACHE_S: Final = 5.0
-CLEANUP_RETRY_S: Final = 60.0  # A cleanup that has failed would fail again within this time.
-URGENT_RETRY_S: Final = 1.0  # Without a pause, a thousand results could each start a cleanup.
-LEFTOVER_AGE_S: Final = 3600.0  # Leftovers stay, as attempts and transfers may still continue.
-# Old raw passes are deleted until this much of the share is free for those of the next task.
+# After a cleanup has freed too little, only an urgent need starts another within this time.
+CLEANUP_RETRY_S: Final = 60.0
+# Even urgent cleanups pause after a failure, or a thousand results could each start one.
+URGENT_RETRY_S: Final = 1.0
+# The files of abandoned attempts and transfers stay this long, as these may still continue.
+LEFTOVER_AGE_S: Final = 3600.0
+# Old raw passes are deleted until this much of the disk share is free for the next task's passes.
 RAW_PASSES_PERCENT: Final = 2
 
 PAUSE_S: Final = 1.0
 SYNC_WITHIN_S: Final = 5.0
-GATHER_S: Final = 0.1  # Reports are gathered this long, as each message causes a decision.
+# Reports of this node's files are gathered this long, as each message adds to the farm's log.
+GATHER_S: Final = 0.1
 
 
 class DiskShareFull(files.StorageUnfit):
@@ -109,7 +114,8 @@ class DiskCache:
     _reporter: LocationReporter
     _downloader: Downloader
     _percent: Callable[[], int]
-    _checkouts: Path  # This folder has Shaman's checkouts, whose blobs must not be deleted.
+    # This folder has the checkouts of Shaman, Flamenco's file store. Their blobs must stay.
+    _checkouts: Path
     raw_passes: RawPassFolder
     _keeps_raw_passes: Callable[[], bool] = lambda: True
 
@@ -119,7 +125,7 @@ class DiskCache:
         self._promised: list[Collection[Blob]] = []
         self._promise_lock = asyncio.Lock()
         self._cleanup_lock = asyncio.Lock()
-        # The bytes in use are this number, plus what was stored since the node started.
+        # The disk space in use is this number, plus the bytes stored since the node started.
         self._before_bytes = 0
         self._counted_s = float("-inf")
         # This is when a cleanup last failed, and the most bytes that it could have made free.
@@ -162,7 +168,7 @@ class DiskCache:
             return self._retained_jobs
 
     async def spare_bytes(self) -> int:
-        """Return how much more fits without deleting anything."""
+        """Return how many more bytes fit without deleting anything."""
         return (await self.share()).available_bytes
 
     async def make_room(self, size: int, *, may_exceed_share: bool = False) -> None:
@@ -273,8 +279,9 @@ class DiskCache:
             self._counted_s = float("-inf")
             if (spare_bytes := await self.spare_bytes()) >= size:
                 return _Room(spare_bytes, spare_bytes)
-            # A task or upload may stop holding its blobs after the farm's tables were read, which
-            # then do not name these blobs yet. So keep all held blobs until the cleanup is over.
+            # The cleanup reads the farm's tables once. A task or upload may release its blobs after
+            # that, while that reading does not name them yet. So every blob that is protected at
+            # any time during the cleanup stays until the cleanup is over.
             with self._blobs.holds.hold(inherits=True):
                 room = await self._evict(size, is_urgent=is_urgent)
                 if room.now_bytes < size and is_urgent and await self._delete_partials():
@@ -397,7 +404,7 @@ class LocationReporter:
         self._wake_up = asyncio.Event()
         self._in_order = asyncio.Lock()
         self.missed_waits: Callable[[], int] = int
-        """Counts the requests that this node has answered before its own tables had the change."""
+        """Returns how many requests this node has answered before its tables had their changes."""
 
     def report(self, location: FileLocation) -> None:
         self._pending[location.job, location.task] = location
@@ -414,17 +421,18 @@ class LocationReporter:
                 await farm.tell_holdings(Holdings(node=format_id(self._node), held=page))
 
     async def sync(self) -> bool:
-        """Send queued reports; return whether this node's tables then have all decisions so far."""
+        """Send queued reports; return whether this node's copy of the farm's tables is current."""
         with suppress(FarmError, TimeoutError):
             async with asyncio.timeout(SYNC_WITHIN_S):
                 await self.send_pending()
                 missed = self.missed_waits()
-                await self.report_now([])  # The answer waits until this node has caught up.
+                await self.report_now([])  # This returns once this node's tables are current.
                 return self.missed_waits() == missed
         return False
 
     async def run(self) -> None:
-        await self._wake_up.wait()  # The node knows its own address by the first report.
+        # Wait for the first report, because the node may not know its own address before that.
+        await self._wake_up.wait()
         try:
             async with FarmClient(self._url()) as self._farm:
                 while await self._wake_up.wait():

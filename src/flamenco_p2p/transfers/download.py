@@ -47,8 +47,8 @@ FILES_PER_WRITE: Final = 32
 Content = tuple[Blob, bytes]
 
 PARTS_AT_ONCE: Final = 4
-# A download chooses among this many of the next missing parts. They are at most a gigabyte, so much
-# of it is still in the system's cache when the digest is computed.
+# A download chooses among this many of a blob's next missing parts. They are at most a gigabyte, so
+# most of them are still in the system's file cache when the digest is computed.
 WINDOW: Final = 64
 RETRY_S: Final = 0.25
 
@@ -64,7 +64,7 @@ class DownloadContext(NamedTuple):
 class Downloader:
     _node: NodeId
     blobs: BlobStore
-    _peers: PeerBlobs  # The owner must have opened this client.
+    _peers: PeerBlobs  # Whoever makes the `Downloader` must have opened this client.
     _members: Callable[[], Sequence[Peer]]  # Returns the other nodes that are connected now.
 
     def __post_init__(self) -> None:
@@ -209,7 +209,7 @@ class Downloader:
 
     async def _download(self, blob: Blob, context: DownloadContext) -> None:
         finished = self._in_progress[blob] = asyncio.Event()
-        # Count the whole blob again, since a cancelled download may have counted it down.
+        # Reset the bytes that are still to come, since a cancelled download may have lowered them.
         self.incoming.set_left(blob, blob.size)
         try:
             partial = self.partials[blob] = await self._begin(blob)
@@ -304,8 +304,9 @@ class _BlobDownload:
         self._last_progress_s = clock.steady_s()
         self._arrived = asyncio.Event()
         self._senders: dict[int, Peer] = {}
-        # After a wrong digest, the second download comes only from the trusted sender. The suspects
-        # have sent the parts of the first download, and the wrong senders' parts differ from it.
+        # If the blob's digest is wrong, it is downloaded again from `_trusted_sender` alone.
+        # `_suspects` then has the node that first sent each part, and `_wrong_senders` has those
+        # suspects whose part differs from the second download.
         self._trusted_sender: Peer | None = None
         self._tie_breakers = [random() for _ in partial.present_parts()]  # noqa: S311 -- so that nodes differ
         self._suspects: dict[int, Peer] = {}

@@ -22,7 +22,8 @@ log = logging.getLogger(__name__)
 ASK_WITHIN_S: Final = 2.0
 FRESH_S: Final = 1.0
 FRESH_AFTER_FAILURE_S: Final = 0.2
-# Asking takes at most this fraction of a node's time, so a busy farm reuses answers for longer.
+# A node spends at most this fraction of its time on asking who has a blob. So answers that were
+# slow, as in a busy farm, are reused for longer.
 ASKING_SHARE: Final = 0.04
 MAX_PER_PEER: Final = 3
 BUSY_BACKOFF_S: Final = 0.3
@@ -70,7 +71,7 @@ class FileLocations:
         self._busy: Counter[NodeId] = Counter()
         self._open_requests: Counter[NodeId] = Counter()
         self._suspended_until_s: dict[NodeId, float] = {}
-        self._busy_peers: set[NodeId] = set()  # These nodes are suspended only for being busy.
+        self._busy_peers: set[NodeId] = set()  # These nodes are avoided as busy, not as faulty.
         self._query_lock = asyncio.Lock()
         self._wrong_data: set[tuple[NodeId, Blob]] = set()
 
@@ -99,7 +100,8 @@ class FileLocations:
         answered_s = clock.steady_s()
         for number, blob in enumerate(blobs):
             available = {node: parts[number] for node, parts in answers.items() if parts[number]}
-            # A silent member must not delay the next question while there is no other source.
+            # An answer is reused for longer if it took long. So while no node has the whole blob,
+            # the wait for silent members is not counted, and the next question comes soon.
             took_s = answered_s - now_s if True in available.values() else answer_times_s[-1]
             self._known[blob] = _Answers(answered_s, took_s, available)
         return all(member.id in answers for member in self._members())
@@ -253,5 +255,6 @@ class IncomingTraffic:
 
     def count(self, blob: Blob, piece: int) -> None:
         self.rate.add(piece, clock.steady_s())
-        if left := self._left.get(blob):  # Wrong parts arrive twice, so nothing may be left.
+        # After a wrong digest, parts arrive a second time, when no bytes may be left to count.
+        if left := self._left.get(blob):
             self.set_left(blob, max(0, left - piece))

@@ -29,8 +29,8 @@ from flamenco_p2p.wire.files.peers import ResultFiles
 
 log = logging.getLogger(__name__)
 
-MAX_FILES: Final = 50  # One request names at most this many files.
-# A request is this small so that a slow drive can read its files before the asking node gives up.
+# A request for frames is small, so that a slow drive can read them before the asking node gives up.
+MAX_FILES: Final = 50
 MAX_BYTES: Final = 32 * 1024 * 1024
 
 

@@ -34,7 +34,8 @@ log = logging.getLogger(__name__)
 
 IDLE_TIMEOUT_S: Final = 5.0
 REPEAT_AFTER_S: Final = 2.0
-HEARTBEAT_S: Final = 0.5  # A download ends this soon after its offer is withdrawn.
+# A machine stops downloading this soon after the submitting node has withdrawn its offer of blobs.
+HEARTBEAT_S: Final = 0.5
 
 WouldBegin = Callable[[NodeId, ExpectedJob], bool]
 

@@ -93,10 +93,10 @@ class LocalTaskFiles(TransferPart):
         self.require_shared = shared_storage.require_shared
         # Each attempt's id maps to the results of other tasks that were put into its folder.
         self._earlier_results: dict[str, dict[str, Blob]] = {}
-        # Each attempt's id maps to the holds that keep its inputs and results from being deleted.
+        # Each attempt's id maps to the contexts that protect its inputs and results from cleanup.
         self._holds: dict[str, ExitStack] = {}
-        # Each attempt's id maps to a hash of all that its frames depend on. If it is interrupted,
-        # its frames are kept under that name for the next attempt.
+        # Each attempt's id maps to a hash of all that its frames depend on. If the attempt is
+        # interrupted, its frames are kept under that hash for the next attempt.
         self._chunks: dict[str, str] = {}
 
     async def open(self, request: TaskFilesRequest, on_progress: ReportProgress) -> TaskFolders:
@@ -147,7 +147,7 @@ class LocalTaskFiles(TransferPart):
         return await self._blobs.in_thread(lambda: self._workspaces.command_prefix)
 
     async def require_free_disk(self) -> None:
-        # A cleanup now would hide whether the disk was full for the task.
+        # No cleanup is made, as that would hide whether a full disk has made the task fail.
         await self._disk_cache.require_free_disk(tidied=False)
 
     async def room_for_raw_passes(self) -> tuple[str, int]:
@@ -434,7 +434,7 @@ class LocalTaskFiles(TransferPart):
                 self._workspaces.move_outputs(request.attempt, chunk)
             self._workspaces.delete_outputs(request.attempt)
 
-        # The attempt's folders link to the blobs, so the holds end only after they are deleted.
+        # The attempt's folders link to the blobs, which stay protected until the folders are gone.
         with self._holds.pop(request.attempt, ExitStack()):
             await self._blobs.in_thread(leave)
 

@@ -101,7 +101,7 @@ class Replicator(TransferPart):
         wake_up.set()
 
     def expect_merge(self) -> None:
-        """Look at the results again, as a part of the farm is back and a merge may follow."""
+        """Check the results again, as a split farm has reconnected and its parts may now merge."""
         self._reconnected_s = clock.steady_s()
         self._new_results.set()
 
@@ -168,9 +168,9 @@ class Replicator(TransferPart):
                 self._report(FileLocation(job, JOB_INPUTS, 0, ReplicaState.HELD))
 
     async def _withdraw_losing_results(self) -> None:
-        """After a merge, report that this node lacks results if its own version has lost.
+        """After two parts of a split farm have merged, report the results that this node now lacks.
 
-        Both parts of a split farm may have rendered a task, and only one result counts now.
+        Both parts may have rendered a task. Only one result counts now, perhaps not this node's.
         """
         for held in await self._files.held_and_rendered_twice(self._node):
             if not await self._has_results(TaskKey(held.job, held.task)):
@@ -197,7 +197,8 @@ class Replicator(TransferPart):
     async def _copy_results(self, results: UndeliveredResults) -> bool:
         made = await self._files.results_of(results.task)
         if any(one.state.completion.kept for one in made):
-            return False  # A kept frame has its second copy in the earlier version's folder.
+            # A frame kept from an earlier version has its second copy in that version's folder.
+            return False
         with self._disk_cache.keep_incoming():
             return await self._copy([one.file.blob for one in made])
 
@@ -220,7 +221,7 @@ async def _run_periodically(action: Callable[[], Awaitable[None]], wake_up: asyn
         start_s = clock.steady_s()
         with failures:
             await action()
-        # Leave time for other readers of the farm's tables.
+        # Rest ten times as long as the action took, to leave the database to other readers.
         rested_s = clock.steady_s() + max(SOON_S, 10 * (clock.steady_s() - start_s))
         await clock.aligned_wait(wake_up, CHECK_EVERY_S)
         await clock.sleep_until(rested_s)

@@ -26,7 +26,8 @@ from flamenco_p2p.transfers.delivery import CHECK_SOON_S, IDLE_TIMEOUT_S, Delive
 
 log = logging.getLogger(__name__)
 
-RECOVER_EVERY_S: Final = 30.0  # The check repeats, as the farm's data may arrive late.
+# The check for missing results repeats, as this node's copy of the farm's tables may lag behind.
+RECOVER_EVERY_S: Final = 30.0
 
 
 class ResultRecovery(TransferPart):
@@ -34,8 +35,8 @@ class ResultRecovery(TransferPart):
 
     Results that later tasks need are missing after the data folder was restored from a backup, or
     when an ended job continues after its space was reused. The output folder may be from a backup,
-    too. It also lacks the results that a canceled job has withheld, and after a merge it may have
-    pictures that no longer count.
+    too. It also lacks the results that a canceled job has withheld, and after two parts of a split
+    farm have merged, it may have pictures that no longer count.
 
     Missing results are taken from the output folder or from other nodes. If neither has them, they
     are rendered again.
@@ -44,7 +45,7 @@ class ResultRecovery(TransferPart):
     def __init__(self, context: TransferContext, delivery: Delivery) -> None:
         super().__init__(context)
         self._delivery = delivery
-        # These ended jobs lack nothing. They are skipped until they change.
+        # These ended jobs lack no results, so they are not checked again until they change.
         self._complete: set[JobWithFiles] = set()
         self._wake_up = asyncio.Event()
 
@@ -165,9 +166,9 @@ class ResultRecovery(TransferPart):
     ) -> set[TaskKey]:  # fmt: skip
         """Return the tasks with a result that must still be delivered, although it counts as done.
 
-        Such a result was withheld, or the job has delivered a different picture in its place.
-        `others` pairs results with the blob of such a picture. None stands for any other picture,
-        as several tasks may have made the same frame.
+        Such a result was withheld when its job was canceled, or the job has delivered a different
+        picture in its place. `others` pairs results with the blob of such a picture. None stands
+        for any other picture, as several tasks may have made the same frame.
         """
         due, records = (
             self._output_folders.withheld_paths(job),

@@ -92,7 +92,8 @@ class RetainedBlobs(Struct):
 
 
 def _short_digest(blob: Blob) -> bytes:
-    return bytes.fromhex(blob.sha[:16])  # A collision, 1 in 10^19, only keeps a blob longer.
+    # A collision has a chance of 1 in 10^19, and would only keep a blob for longer.
+    return bytes.fromhex(blob.sha[:16])
 
 
 def _add(digests: set[bytes], blobs: Iterable[Blob]) -> int:
@@ -146,7 +147,7 @@ class RetentionFinder:
                     self._offered_ms.pop(blob, None)
 
     def expect_upload(self, for_s: float = 0.0, grace_s: float = UPLOAD_GRACE_S) -> None:
-        """Keep the files of an upload that began `for_s` seconds ago, until its job can exist."""
+        """Keep the files of an upload that began `for_s` seconds ago, for another `grace_s`."""
         now_s = clock.now_ms() / 1000
         self._expected_uploads[round(now_s - for_s, -1)] = now_s + grace_s
 

@@ -87,9 +87,11 @@ class DependencyTracer:
         # This is called with each path before the disk is asked about it.
         self.on_path: Callable[[str], None] = lambda _: None
         self.whole_folders = tuple(whole_folders)
-        self.files: dict[str, NeededFile] = {}  # The files have no places or edits yet.
+        # A file's path in the checkout, and the edits for its copy, are filled in after tracing.
+        self.files: dict[str, NeededFile] = {}
         self.used_by: dict[str, str] = {}
-        # These values of `used_by` stand for scripts. Folders that a job adds are for scripts, too.
+        # These values of `used_by` mean that a script needs the file. "job" is among them, because
+        # people add folders to a job for its scripts.
         self.scripts = {"job"}
         self.references: dict[str, list[ResolvedReference]] = defaultdict(list)
         self.links: dict[str, list[tuple[Link, str]]] = {}
@@ -231,7 +233,10 @@ class DependencyTracer:
         return ResolvedReference(named, paths.absolute(text, relative_to), relative_to)
 
     def _plain_text(self, found: FileReference, owner: str, used_by: str, *, shown: bool) -> str:
-        """Return a path without its variable parts. `owner` is the .blend that contains it."""
+        """Return a path without the parts that are filled in at run time, such as placeholders.
+
+        `owner` is the .blend that contains the path.
+        """
         if found.kind is ReferenceKind.BUILT:
             return paths.split_built_path(found.text)[0]
         if not found.is_template:
@@ -245,7 +250,8 @@ class DependencyTracer:
         scenes = {a: one for a, one in blend.data_blocks.items() if one.kind == b"SC"}
         name = os.fsencode(self._scene or "")
         chosen = [a for a, data_block in scenes.items() if data_block.name[2:] == name]
-        if blend.open_scene in (chosen or scenes):  # A linked scene may share another scene's name.
+        # The open scene is preferred, because a linked scene may have the same name as another.
+        if blend.open_scene in (chosen or scenes):
             return [blend.open_scene]
         return chosen or list(scenes)
 
@@ -264,7 +270,9 @@ class DependencyTracer:
                 continue
             if data_block.kind == b"LI":
                 continue
-            is_text = data_block.kind == b"TX"  # Notes and variants may look like paths, too.
+            # A text block counts as a script, although it may only hold notes or variants that
+            # look like paths.
+            is_text = data_block.kind == b"TX"
             self.scripts.update([data_block.label] * is_text)
             self.builds_paths |= is_text and bool(data_block.head[b"flags"] & _TEXT_RUNS_ON_OPEN)
             relative_to = blendfile if library is None else self._library_path(blend, library)
@@ -353,7 +361,8 @@ class DependencyTracer:
             why = self._without_content[without_content]
             self._missing.add_without_content(without_content, why, used_by, needed=named.needed)
         if self.awaited.add(named, target, used_by, shown=shown):
-            found, named = True, named._replace(sure=False)  # An awaited file is not missing.
+            # A file that an awaited job has yet to make is not reported as missing.
+            found, named = True, named._replace(sure=False)
         if found:
             self.references[blendfile].append(reference)
         if named.sure:
@@ -461,9 +470,10 @@ class DependencyTracer:
 
 
 def _start_of_search(reference: ResolvedReference) -> str | None:
-    """Return the folder from which a reference's files are looked up by name, and so keep theirs.
+    """Return the folder from which a reference's files are looked up by their names.
 
-    Returns None if the path in the .blend can be rewritten to reach renamed files.
+    Such files must keep their names in the checkout. Returns None if the path in the .blend can be
+    rewritten to reach renamed files.
     """
     named, target, relative_to = reference
     if named.slot is None and named.kind is not ReferenceKind.BESIDE:

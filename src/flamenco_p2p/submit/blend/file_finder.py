@@ -23,7 +23,8 @@ from flamenco_p2p.wire.submissions import Problem
 
 LARGE_BYTES: Final = 1_000_000_000
 MAX_IN_FOLDER: Final = 20_000
-# If a scene only seems to build paths into a folder, at most this many of its files are copied.
+# A scene may build paths from a folder's name at run time. If it gives no hint of the file names,
+# the folder is copied only if it has fewer files than this.
 MAX_UNASKED: Final = 1_000
 
 _WILDCARD_AND_END: Final = re.compile(r"\*[\w .-]+$")  # This matches patterns like “*.csv”.
@@ -95,7 +96,7 @@ class FileFinder:
         if any(is_inside(folder, each) for each in self._whole_folders):
             return
         if os.path.dirname(folder) == folder:  # noqa: PTH120
-            return  # A text that leads to the root is only a separator, or part of a path.
+            return  # A text such as "/" is only a separator or part of a path, and not the root.
         seen = list(islice(_files_that_start(folder, start), most))
         files = [one for one in seen if one.endswith(end)]
         is_all = len(seen) < most and (is_named or _size_of(files) < LARGE_BYTES)
@@ -155,7 +156,7 @@ def _normalized(name: str) -> str:
 
 
 class MissingFiles:
-    """Collects one problem for each missing file. It blocks the job if any user needs the file.
+    """Collects one problem for each missing file. It blocks the job if any data-block needs it.
 
     `existing` has the paths of the files that were found, and `folder` contains the main .blend.
     `problems` is keyed by path. In all methods, `shown` says whether the data-block that refers to
@@ -286,7 +287,8 @@ def _place_in_moved_project(path: str, folder: str) -> str:
     above = folder.split("/")
     for levels in range(min(_LEVELS_ABOVE, len(above) - 1)):
         start = "/".join(above[: len(above) - levels])
-        # In a parent folder, a matching file name alone is too weak a sign.
+        # In a parent folder, the file's name alone could match by chance, so the name of its former
+        # folder must match, too.
         for first in range(1, len(parts) - (levels > 0)):
             candidate = "/".join((start, *parts[first:]))
             if os.path.isfile(candidate):  # noqa: PTH113

@@ -123,7 +123,10 @@ def _moves_bodies(blend: Blend, world: BlendFileBlock) -> bool:
 
 
 def _particles(blend: Blend, system: BlendFileBlock) -> Iterator[Finding]:
-    """Check the bake of a particle system. With linked settings, only hair dynamics are found."""
+    """Check that a particle system is baked, if it simulates anything.
+
+    If its settings are linked from a library, only hair dynamics are recognised as a simulation.
+    """
     part = blend.follow(system, b"part")
     if (
         part is not None
@@ -228,7 +231,10 @@ def _image(blend: Blend, image: BlendFileBlock) -> Iterator[Finding]:
 
 
 def _library(blend: Blend, library: BlendFileBlock) -> Iterator[Finding]:
-    """Yield a library's path. A packed library needs no file, but its paths still start there."""
+    """Yield a library's path.
+
+    A packed library needs no file, but its relative paths still start from that path.
+    """
     inside = library.get(b"archive_parent_library", 0) or _is_packed(library)
     kind = ReferenceKind.NO_FILE if inside else ReferenceKind.LIBRARY
     yield from path_in(blend, library, b"name", kind)

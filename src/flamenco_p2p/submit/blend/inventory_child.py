@@ -66,7 +66,7 @@ def _save(path: Path, content: bytes) -> None:
 
 
 def carry_out(order: InventoryOrder) -> None:
-    """Make the ordered inventories, and save their comparison if asked to. Raises `OSError`."""
+    """Make the inventories that `order` names, and compare them if asked to. Raises `OSError`."""
     folder = Path(os.fsdecode(order.folder))
     old, new = (
         {key: _inventory_of(one, folder) for key, one in files.items()}

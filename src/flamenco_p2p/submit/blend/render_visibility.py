@@ -30,7 +30,7 @@ _EDITOR_ONLY: Final = frozenset(
         b"ToolSettings", b"Paint", b"Sculpt", b"VPaint", b"UvSculpt", b"GpPaint", b"GpVertexPaint",
         b"GpSculptPaint", b"GpWeightPaint", b"CurvesSculpt",
         b"IDOverrideLibrary", b"IDOverrideLibraryProperty", b"IDOverrideLibraryPropertyOperation",
-        b"MTexPoly", b"MTFace", b"TFace",  # Blender ignores pictures on faces since 2.80.
+        b"MTexPoly", b"MTFace", b"TFace",  # Since 2.80, images on mesh faces are ignored.
     }
 )  # fmt: skip
 # Since Blender 2.80, these data-blocks use nodes for textures, and ignore their texture slots.

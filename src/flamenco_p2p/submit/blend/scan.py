@@ -20,7 +20,8 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
 from flamenco_p2p.system.own_folders import delete_tree, make_folder
 
-MAX_LINE: Final = 64 * 1024 * 1024  # A .blend with many edits makes one very long message.
+# A message is one line, which is very long for a .blend with many paths to rewrite.
+MAX_LINE: Final = 64 * 1024 * 1024
 _decoder: Final = msgspec.json.Decoder[messages.ScanMessage](messages.ScanMessage)
 
 
@@ -73,7 +74,8 @@ async def _run_child(
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.PIPE,
         limit=MAX_LINE,
-        # The child unpacks into a folder that its parent deletes, as a killed child cannot.
+        # The child's temporary files go into a folder that this process deletes, because a killed
+        # child cannot clean up.
         env={**os.environ, **dict.fromkeys(("TMPDIR", "TEMP", "TMP"), str(unpacked))},
     )
     try:

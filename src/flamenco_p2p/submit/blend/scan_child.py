@@ -116,7 +116,7 @@ def folder_problems(
     for folder, paths in paths_by_folder.items():
         user = tracer.used_by[paths[0]]
         files = f"{len(paths)} files are" if paths[1:] else "A file is"
-        # Paths in scripts are not rewritten, so their files get another warning.
+        # Paths in scripts are not rewritten, so the files of scripts get a different warning.
         is_of_script = code == warnings.OUTSIDE and user in tracer.scripts
         own = warnings.OUTSIDE_FOR_SCRIPT if is_of_script else code
         yield problems.problem(own, folder, user, files=files)
@@ -191,7 +191,7 @@ class PathRewriting:
     def _edits_for_text(self, slot: TextSlot, text: str, path: str) -> Iterator[ByteEdit]:
         content = text.encode() + b"\0"
         if len(content) > slot.room and slot.size_at:
-            content += bytes(-len(content) % 4)  # Blender pads pieces to four bytes, too.
+            content += bytes(-len(content) % 4)  # Blender pads its data to multiples of four bytes.
             size = struct.pack(slot.size_format, len(content))
             yield ByteEdit(slot.size_at, len(size), size)
         elif len(content) > slot.room:

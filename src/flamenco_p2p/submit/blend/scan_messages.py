@@ -49,7 +49,7 @@ class NeededFile(Struct, frozen=True, kw_only=True, tag="file", gc=False, omit_d
     mtime_ns: int
     inode: int
     changed_ms: int = 0  # This is `st_ctime`, which reveals changes that preserve `mtime_ns`.
-    edits: tuple[ByteEdit, ...] = ()  # These edits let the file's copy find the other files.
+    edits: tuple[ByteEdit, ...] = ()  # These edits rewrite the paths within the file's copy.
 
     @classmethod
     def of(cls, path: Path | str, place: str, status: os.stat_result | None = None) -> NeededFile:
@@ -103,7 +103,8 @@ class ScanResult(Struct, tag="done"):
     device: DeviceNeed = NO_DEVICE_NEED  # A machine needs this to render the scene as it is set up.
     scene: str = ""  # This is the scene's name, or "" unless exactly one scene was scanned.
     awaited: tuple[AwaitedFiles, ...] = ()  # The scene reads these results of other jobs.
-    # From the jobs with these ids, a frame may read more than the file with its own number.
+    # A frame may read several frames' results from the jobs with these ids, and not only the result
+    # with its own frame number.
     other_frames: frozenset[str] = frozenset()
     libraries: tuple[str, ...] = ()  # The .blend links these files, directly or indirectly.
     searches: frozenset[Search] = frozenset()
@@ -127,7 +128,7 @@ class UnreadableBlend(Struct, frozen=True, kw_only=True, tag="no blend"):
 
 
 class Reaching(Struct, frozen=True, tag="reaching"):
-    """Announces the next folder of the scan. If the scan falls silent, that drive may hang."""
+    """Announces the next folder that the scan reads, to tell which drive hangs if it stalls."""
 
     folder: bytes
 

@@ -233,7 +233,8 @@ def _earlier_results(blend: Blend, scene: DataBlock) -> Iterator[str]:
     for node in compositor.nodes(blend, scene, b"CompositorNodeOutputFile"):
         if (files := blend.follow(node, b"storage")) is not None:
             folder, name, *ends = _path_parts(blend, node, files)
-            saved.add(_without_number(blend, folder + name))  # A multilayer file has this name.
+            # A node that saves one multilayer file names it by its base path alone.
+            saved.add(_without_number(blend, folder + name))
             start = folder.rstrip(b"/\\") + b"/" + name
             saved.update(_without_number(blend, start + end) for end in ends or [b""])
     for node in compositor.nodes(blend, scene, b"CompositorNodeImage"):

@@ -34,7 +34,7 @@ def new_files(known: Iterable[bytes], searches: Iterable[Search]) -> Iterator[tu
 def changed_reads(
     reads: Iterable[Read], blendfile: str, since_ms: int
 ) -> Iterator[tuple[str, str]]:
-    """Yield the files that scripts have read and that have changed since, with a phrase. Blocks."""
+    """Yield each file that scripts have read and that has changed since, and how. Blocks."""
     for read in reads:
         path = absolute(read.path, Path(blendfile).as_posix())
         drives.progress(path)
@@ -49,7 +49,8 @@ def changed_reads(
         if read.pattern and len(found) < read.size:
             yield path, "has fewer files"
         elif not (read.pattern or statuses or read.is_missing) and read.path.startswith("//"):
-            # A file at an absolute path is not reported, as only the worker may have had it.
+            # Only a relative path is reported as gone. A file at an absolute path may have existed
+            # only on the worker.
             yield path, "is gone"
 
 

@@ -47,7 +47,7 @@ class _Inputs(NamedTuple):
 
 
 class _NoInputs(Conflict):
-    """Blender cannot tell the inputs of a frame. The explanation then has the code `no-keys`."""
+    """Blender cannot list what goes into a frame's key. The explanation gets the code `no-keys`."""
 
 
 class _FilesGone(_NoInputs):
@@ -270,7 +270,10 @@ class FrameQuestion:
         return all(self._context.target.has_each([blob]))
 
     async def _blender(self) -> KeyBlender:
-        """Return one Blender to open both versions, as only its own keys are comparable."""
+        """Return one Blender for both versions, as keys from different Blenders are not comparable.
+
+        Raises `_NoInputs` if this machine has no suitable Blender.
+        """
         job = await self._comparison.farm.call(routes.FETCH_JOB, self._source.job_id)
         need = parse_need(job.blender) if job.blender else None
         find = self._context.blender_for_keys

@@ -140,7 +140,8 @@ class KeyBlender:
             idle_timeout(IDLE_S) as watch,
         ):
             if process.stdin is not None:
-                # Once Blender has read a byte, it ends when this pipe closes, as after a crash.
+                # This byte makes Blender end when the pipe closes, as it does if this process
+                # crashes.
                 process.stdin.write(b"\n")
             watch(process.pid)
             await process.wait()

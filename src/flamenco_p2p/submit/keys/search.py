@@ -1,4 +1,7 @@
-"""Make keys of a new version, and missing keys of earlier versions, while that saves time."""
+"""Compute the keys (digests of the evaluated scene) of the frames of a shot's new version.
+
+Missing keys of earlier versions are computed, too, as long as that saves render time.
+"""
 
 from __future__ import annotations
 
@@ -93,7 +96,7 @@ class KeySearch:
         return self._same_renders(lambda one: one.has_raw_passes)
 
     def lacking_raw_passes(self) -> set[int]:
-        """Return the frames that could be finished again if their raw passes had been saved."""
+        """Return the frames that raw passes could supply without a render, had they been saved."""
         return self._same_renders(lambda _: True).keys() - self._found()
 
     def _same_renders(
@@ -227,6 +230,6 @@ class KeySearch:
 
 
 def _countdown(allowed_s: Callable[[], float]) -> Callable[[], float]:
-    """Start a countdown, and return a function for the seconds left. The allowance may grow."""
+    """Start a countdown, and return a function for the seconds left. `allowed_s()` may grow."""
     began_s = clock.steady_s()
     return lambda: allowed_s() - (clock.steady_s() - began_s)

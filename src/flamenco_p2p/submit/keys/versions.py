@@ -27,7 +27,8 @@ from flamenco_p2p.wire.submissions import SubmissionWanted
 class Version(NamedTuple):
     source: JobSource
     finished: FinishedFrames
-    as_submitted: set[int]  # These frames show the submitted files, so keys of those files apply.
+    # These frames were rendered from the files as submitted, so keys made from those files apply.
+    as_submitted: set[int]
     has_pictures: bool  # If this is false, a new version can reuse only the raw passes.
 
 
@@ -65,7 +66,7 @@ async def _still_counts(comparison: Comparison, old: JobSource) -> bool:
 async def _has_pictures_for(
     comparison: Comparison, old: JobSource, new: JobSource, jobs: list[JobSource]
 ) -> bool:
-    """Return whether an earlier job's pictures have the right form, and were not overwritten.
+    """Return whether an earlier job's pictures have the new job's format, and were not overwritten.
 
     The farm does not notice if another job replaces the frames in a shared folder.
     """
@@ -77,8 +78,8 @@ async def _has_pictures_for(
 def _can_have_keys(source: JobSource) -> bool:
     """Return whether keys can describe a job's frames.
 
-    Other job types may do more than render. A job that waits for another job may read results
-    that are not among its files yet.
+    Job types other than the default may do more than render. A job that waits for another job may
+    read results that are not among its files yet.
     """
     return source.job.get("type") == DEFAULT_JOB_TYPE and not awaited_ids(source.job)
 
@@ -92,7 +93,7 @@ def _renders_alike(old: JobSource, new: JobSource) -> bool:
 
 
 def _has_usable_frames(old: JobSource, finished: FinishedFrames, new: JobSource) -> bool:
-    """Return whether an earlier job has proved frames, made by a Blender that suits the new job.
+    """Return whether an earlier job has frames of its own file, from a Blender that suits `new`.
 
     The files may need different Blenders: the artist may have saved the new file with the newer
     Blender that rendered the old one.

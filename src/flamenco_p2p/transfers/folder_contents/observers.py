@@ -29,14 +29,15 @@ from flamenco_p2p.system import drives
 T = TypeVar("T")
 
 _MOST_REMEMBERED: Final = 50_000
-_MARK_MS: Final = 1000  # The farm's mark may shift a file's modification time by this much.
+# The farm marks a result by a checksum in its timestamp, which may shift the time by this much.
+_MARK_MS: Final = 1000
 
 Results = Mapping[JobId, PlacedFile]
 """The result that each job has made for one path. The latest job comes first."""
 
 
 class ReadFiles:
-    """Caches the digests of files that lack the farm's mark, so that each is read only once."""
+    """Caches the digests of files whose timestamps lack the farm's checksum, to read each once."""
 
     def __init__(self) -> None:
         self._contents: dict[Path, tuple[Version, Blob]] = {}
@@ -70,7 +71,7 @@ class Observer(Protocol):
         """Return whether a person has changed a video."""
 
     def maker_of(self, video: Path, results: Results) -> JobId | None:
-        """Return the job that has made a video, if known. `shows` needs the files of that job."""
+        """Return the job that has made a video, if known."""
 
     def shows(
         self, video: Path, made_from: Mapping[Path, PlacedFile], frames: Mapping[Path, PlacedFile]
@@ -199,7 +200,7 @@ class DeliveredFiles:
 
 
 def _is_unrecorded(file: Version, place: Place, last: PlacedFile) -> bool:
-    """Return whether a worker that records nothing may have saved a file after the last record."""
+    """Return whether a worker that keeps no ledger may have saved a file after its last entry."""
     if not place.picture:
         return True
     # A frame that was kept from an earlier version is recorded without a job.

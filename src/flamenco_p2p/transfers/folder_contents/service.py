@@ -28,9 +28,10 @@ from flamenco_p2p.transfers.delivery import Delivery
 from flamenco_p2p.transfers.folder_contents.look import FolderLook
 from flamenco_p2p.transfers.folder_contents.observers import DeliveredFiles, ReadFiles, SharedFiles
 
-MOST_VERSIONS: Final = 20  # The frames of still older versions count as an unrelated job's.
+# Only this many versions of a shot are examined. Frames of older ones count as an unrelated job's.
+MOST_VERSIONS: Final = 20
 MOST_ANSWERS: Final = 50
-# After a slow reading, its answer is reused for this many times as long as the reading took.
+# If reading a folder was slow, the answer is reused for this many times as long as that took.
 RESTS_PER_LOOK: Final = 5
 LONGEST_REST_S: Final = 60.0
 
@@ -96,7 +97,7 @@ class FolderReader(TransferPart):
         }
 
     async def run(self) -> None:
-        """Own the readings of folders, so that they can outlast the requests that started them."""
+        """Host the tasks that read folders, so that they can outlast the requests for them."""
         async with asyncio.TaskGroup() as self._group:
             try:
                 await asyncio.Event().wait()

@@ -1,4 +1,7 @@
-"""Read the inventory of a .blend without Blender. `rules/changes/README.md` has the proof."""
+"""Read the inventory of a .blend, a summary for comparing its versions, without Blender.
+
+`rules/changes/README.md` explains how two inventories prove that a frame is unchanged.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,8 @@ _OF_SOUND: Final = ("sequence_editor.", "audio_")
 def read_inventory(path: Path) -> Inventory:
     """Read the inventory of a .blend. Raises `OSError`. Blocks.
 
-    A damaged file gets an inventory that proves nothing, unless the file stays exactly the same.
+    A damaged file gets an inventory that proves no frame unchanged, unless the file stays exactly
+    the same.
     """
     with path.open("rb") as file:
         try:
@@ -50,7 +54,8 @@ class _Reader:
         self._keys = _keys_of(file)
         self._scenes: dict[str, Scene] = {}
         self._actions: list[dict[str, Curve]] = []
-        # Many blocks may play one action, which is stored once. This has its index in `_actions`.
+        # Many data-blocks may play the same action, which is stored only once. This maps each
+        # action to its index in `_actions`.
         self._indexes: dict[tuple[str, int, int], int] = {}
         self._players = {
             address: [

@@ -70,13 +70,15 @@ _WITHOUT_MODIFIERS: Final = 1 << 6
 _ROUNDING: Final = 3 << 11
 _JUDGED_FLAGS: Final = {
     "FCurve": _MUTED | _WITHOUT_MODIFIERS | _ROUNDING,
-    "bActionGroup": _MUTED | 7 << 5 | 1 << 17,  # Besides muting, these are for the Graph Editor.
+    "bActionGroup": _MUTED | 7 << 5 | 1 << 17,  # The other bits only affect the Graph Editor.
     "bAction": _MUTED_ACTION | 3 << 12,  # An action's own range and cycle only guide editing.
     "AnimData": 7 << 3,  # These flags apply only to editors and to tweak mode.
 }
 """The flags whose effect on animation is understood. With any other flag that is not ignored, the
 animation is compared byte for byte, like other data."""
-_LOCAL_MODIFIERS: Final = (1, 2, 3, 5)  # These are the two generators, Envelope and Noise.
+# These F-curve modifiers (the two generators, Envelope and Noise) do not read the curve at other
+# frames.
+_LOCAL_MODIFIERS: Final = (1, 2, 3, 5)
 _KEY_IN_FILE: Final = struct.Struct("<2f4x2f4x2f4x12xB6xB3f4x")
 _PLAYERS: Final = ("AR", "CA", "CU", "KE", "LA", "MA", "ME", "NT", "OB", "SC", "SK", "TE", "WO")
 
@@ -169,7 +171,7 @@ class Player:
             return
         tracks = [one for one in data.items("nla_tracks") if not one["flag"] & _MUTED_TRACK]
         strips = [one for track in tracks for one in track.items("strips")]
-        # A solo track or tweak mode sets a flag that is not judged, and so is not usual.
+        # A solo NLA track or tweak mode sets a flag outside `_JUDGED_FLAGS`, and so is not usual.
         is_usual = _is_judged(data) and block.name[:2] in _PLAYERS
         own = channels(file, data["action"], data["slot_handle"])
         is_whole = data["act_influence"] == 1 and not (
@@ -179,7 +181,8 @@ class Player:
         # Influence and blend mode only matter if there are NLA strips to blend the action with.
         is_on = is_usual and (is_whole or not strips)
         self.all += [one._replace(is_on=one.is_on and is_on) for one in own or ()]
-        # Even outside a strip, Blender overwrites the strip's properties, with their defaults.
+        # At frames outside an NLA strip, Blender resets the properties that the strip animates to
+        # their defaults. So their stored values are overwritten at every frame.
         for strip in strips:
             is_on = is_usual and not strip["flag"] & _MUTED_STRIP
             found = channels(file, strip["act"], strip["action_slot_handle"]) or ()

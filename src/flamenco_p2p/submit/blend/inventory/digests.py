@@ -1,4 +1,4 @@
-"""Digest pieces by following their pointers, so that addresses and ignored parts do not count."""
+"""Digest the data of a .blend along its pointers, without memory addresses and ignored parts."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ def digest_of(
 ) -> tuple[bytes, tuple[str, ...]]:
     """Return a digest of all pieces that `roots` lead to, and the data-blocks that they use.
 
-    `keys` maps the address of every data-block in the file to its key.
+    `keys` maps the address of every data-block in the file to its unique name.
     """
     tokens: dict[int, bytes] = {0: b"0"}
     waiting: list[Piece] = []
@@ -25,7 +25,8 @@ def digest_of(
                 return b"0"  # Blender reads a dangling pointer as null.
             uses.append(keys[address])
             found = b"K%b\0" % keys[address].encode()
-        # Such a piece counts by its content, as Blender may store equal arrays once or twice.
+        # A piece without pointers counts by its content, and not by its identity, as Blender may
+        # store equal arrays once or twice.
         elif not piece.layout.has_pointers:
             found = _counting(piece)
         else:
@@ -54,7 +55,7 @@ def _counting(piece: Piece) -> bytes:
 def orphans(pieces: Mapping[int, Piece], head: int) -> list[int]:
     """Return the pieces to which no known pointer leads.
 
-    They must still count, because a pointer to them may be hidden in plain bytes.
+    They must still go into the digest, because a pointer to them may be hidden in plain bytes.
     """
     known = {head}
     for piece in pieces.values():

@@ -1,4 +1,4 @@
-"""Remove data that does not matter for pictures, where `ignored_fields` is too simple for it."""
+"""Remove data that does not affect pictures, in cases that `ignored_fields` cannot express."""
 
 from __future__ import annotations
 
@@ -9,7 +9,8 @@ from typing import Final
 from flamenco_p2p.submit.blend.inventory.pieces import DataBlock, File, Piece, as_in_a_file
 
 _SELECTIONS: Final = (".select_", ".selection", ".uv_select_")
-# The index is an attribute's domain, and the named field of the mesh counts its elements.
+# These fields of a mesh count its vertices, edges, faces and corners. An attribute's domain number
+# is the index into this tuple.
 _COUNTS: Final = ("totvert", "totedge", "totpoly", "totloop")
 _GROUP: Final = 6
 _HIDDEN, _OWN_TIME, _NO_CAMERA_SWITCH = 4, 1 << 6, 1 << 21
@@ -99,7 +100,6 @@ def _overrides_nothing(replaced: set[str], note: Piece) -> bool:
 
 
 def _filter(owner: Piece, name: str, is_dropped: Callable[[Piece], bool]) -> None:
-    """Remove items from a linked list."""
     before, offset = owner, owner.layout.fields[f"{name}.first"].offset
     for one in [*owner.items(name)]:
         if is_dropped(one):

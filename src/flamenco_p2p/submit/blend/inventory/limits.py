@@ -18,8 +18,8 @@ from flamenco_p2p.rules.changes.inventories import REACHING, RELIED_ON, without_
 from flamenco_p2p.submit.blend.inventory.animation import PLAIN_PROPERTIES, Channel, channel
 from flamenco_p2p.submit.blend.inventory.pieces import DataBlock, File, Piece
 
-# These modifiers are safe in addition to `timeless_types`. They read only the present time, or are
-# listed there under another name than in files.
+# These modifiers, like those in `timeless_types`, carry no change into other frames. They read only
+# the present time, or are listed there under another name than in files.
 _MORE_MODIFIERS: Final = {
     "Build",
     "GreasePencilLength",
@@ -70,15 +70,18 @@ _MAY_BE_BLENDERS: Final = re.compile(
     r"^(active|audio|frame|is|lock|session|show|use)_|^(tag|users)$|mode$|[.\[]"
 )
 _STAMPED_FRAME, _BURNT_IN, _FREESTYLE, _POSE_MODE = 2, 1 << 6, 1 << 25, 1 << 6
-# These burnt-in stamps survive a save: time, frame, camera, scene, note, marker, lens and labels.
+# These bits select the burnt-in stamps whose text does not change with a save: time, frame,
+# camera, scene, note, marker, lens and labels.
 _SAME_STAMPS: Final = 0x48FB
 _SOUND_STRIP, _VIEWER, _SCRIPTED, _REGISTERED = 4, 5, 1, 1 << 4
 
-_Limit = tuple[str, str]  # A limit is the code of a notice and the feature that causes it.
+# A limit is a reason why frames cannot be proved unchanged: the code of a notice, and the feature
+# that causes it.
+_Limit = tuple[str, str]
 
 
 def of_file(file: File) -> Notice | None:
-    """Return a limit if the file has a registered script or a packed library.
+    """Return why no frame can be proved unchanged, given a registered script or a packed library.
 
     Scripts run whether or not a scene uses them, and a packed library is not read here.
     """

@@ -29,7 +29,8 @@ _FORMATS: Final = {
 _OF_THE_WINDOW: Final = (b"WM", b"SN", b"SR", b"WS", b"BR", b"PL", b"PC", b"REND", b"TEST", b"USER")
 # Plain bytes above this size cannot be an array of pointers, so only their digest is kept.
 _CHUNK: Final = 256 * 1024
-_SMALL_CHUNK: Final = 16 * 1024  # In geometry, arrays of pointers stay below this smaller size.
+# Within geometry, plain bytes above this smaller size already cannot be an array of pointers.
+_SMALL_CHUNK: Final = 16 * 1024
 _Found = list[tuple[int, int, bytes]]  # Each piece is its structure number, address and data.
 
 
@@ -87,7 +88,7 @@ _POINTERS: Final = Layout("pointers", 8, {"item": Field(0, "Q", 1, 0)})
 class Piece:
     """One piece of a .blend, which holds one or more structures of the same type.
 
-    Fields that the saving version of Blender did not have read as 0, as they do in Blender.
+    A field reads as 0 if the Blender that saved the file did not have it, as it does in Blender.
     """
 
     __slots__ = ("data", "layout", "siblings")
