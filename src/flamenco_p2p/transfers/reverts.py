@@ -126,7 +126,8 @@ class Reverts(TransferPart):
     async def revert(self, job_id: JobId) -> Reverted:
         """Bring a job's results back into its folder. Raises `FarmError`, `OSError`."""
         async with self._lock_of((await self.survey(job_id)).folder):
-            survey = await self.survey(job_id)  # Another revert may have changed the folder.
+            # Look again: another revert may have changed the folder while this one waited.
+            survey = await self.survey(job_id)
             if obstacle := await self.obstacle(survey):
                 raise obstacle
             await self._fetch(survey)
@@ -162,7 +163,7 @@ class Reverts(TransferPart):
     async def _resume(self, job_id: JobId) -> None:
         async with self._lock_of((await self.survey(job_id)).folder):
             survey = await self.survey(job_id)
-            if not survey.is_returning:  # A person has repeated and so completed the revert.
+            if not survey.is_returning:  # A person has meanwhile completed the revert by a retry.
                 return
             if await self._is_overtaken(survey):
                 await asyncio.to_thread(self._output_folders.end_revert, job_id)
@@ -207,12 +208,13 @@ class Reverts(TransferPart):
     def _not_stored(self, blobs: Sequence[Blob]) -> list[Blob]:
         """Return the blobs that this node lacks. Blocks.
 
-        The other blobs are not marked as used, or an open page would keep them from being deleted.
+        Unlike `missing`, this does not mark the stored blobs as used. Otherwise an open web page,
+        which keeps asking, would prevent their deletion.
         """
         return [blob for blob in {*blobs} if not self._blobs.has(blob)]
 
     async def _fetch(self, survey: Survey) -> None:
-        """Store the results that will return, and make room for those that they replace."""
+        """Fetch the blobs of the job's results, and make room to store the files they replace."""
         due = survey.having(*LOST, Standing.UNSETTLED)
         blobs = [blob for one in due for blob in (one.file.blob, *one.place.recorded)]
         with self._disk_cache.keep_incoming():
@@ -295,7 +297,7 @@ class Reverts(TransferPart):
         return None
 
     async def _left_by_later_jobs(self, survey: Survey) -> tuple[str, ...]:
-        """Return the files of later versions that the revert has left, such as extra frames."""
+        """Return the files that only later versions have, such as extra frames, and that remain."""
         own = {one.file.path for one in survey.results}
         others = set[str]()
         for job in await self._delivery.jobs_in_its_place(survey.job):

@@ -66,7 +66,7 @@ class NoNetworkDrive(StorageUnfit):
 
 
 class _Compared(NamedTuple):
-    """This node's mark in a folder that other nodes have confirmed, and when that proof expires."""
+    """This node's mark file in a shared folder, which other nodes have seen; valid until a time."""
 
     mark: str
     until_s: float
@@ -111,7 +111,7 @@ class SharedStorage:
         answers = await asyncio.gather(*(self._view_of(peer, name) for peer in self._peers()))
         views = [view for view in answers if view is not None]
         if own is None:
-            # Other nodes may have the folder. Then programs would create it on the local disk here.
+            # If other nodes see the folder, it is unfit: programs here would create a local one.
             return not views
         file = self._data_dir / PROVEN_FILE
         proven = await asyncio.to_thread(read_json, file, dict[str, str]) or {}
@@ -168,7 +168,7 @@ def own_mark(folder: str, node: NodeId) -> str:
 def view_folder(
     folder: str, shared_folders: Iterable[str], node: NodeId, asking: NodeId | None = None
 ) -> FolderView | None:
-    """Return the marks in a shared folder, after leaving this node's own mark there if possible.
+    """Return the nodes' mark files in a shared folder, after writing this node's if possible.
 
     The result is None if the folder is missing. The mark of the `asking` node is looked for by its
     name, because network drives list new files late.
@@ -188,7 +188,7 @@ def view_folder(
 
 
 def _has_files(folder: str, disk: int) -> bool:
-    """Return whether a folder is on this disk and contains more than marks."""
+    """Return whether a folder is on `disk`, and contains more than the nodes' mark files."""
     path = Path(folder)
     try:
         drives.progress(path)

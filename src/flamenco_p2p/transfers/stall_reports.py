@@ -41,7 +41,7 @@ class StallReporter(TransferPart):
         await repeat(self.report, REPORT_EVERY_S, "reporting stalled transfers")
 
     async def report(self) -> None:
-        """Report the present stalls, or that the last one has ended."""
+        """Report which downloads are stalled, or that none is any longer."""
         stalls = await self._find()
         if not (stalls or self._had_stalls):
             return

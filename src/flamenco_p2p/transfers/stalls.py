@@ -11,7 +11,8 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.stalls import Purpose
 
-STALLED_AFTER_S: Final = 12.0  # This leaves time for two more tries, and for a call back.
+# This leaves time for two more tries, and for a node that cannot be dialled to connect to this one.
+STALLED_AFTER_S: Final = 12.0
 
 
 class Transfer(NamedTuple):
@@ -46,7 +47,7 @@ class StallDetector:
             self._waiting.remove((transfer, origins))
 
     def note_failure(self, blob: Blob, since_s: float) -> None:
-        """Note that no node has sent a blob since `since_s`, and that busy nodes are not why."""
+        """Note that a blob's download has failed since `since_s`, and not due to busy nodes."""
         for transfer, origins in self._waiting:
             if blob in origins:
                 failures = self._failures.setdefault(transfer, {})

@@ -59,14 +59,15 @@ class TransferSettings(Struct, frozen=True, kw_only=True):
     node: NodeId
     platform: str
     folder: Path  # The tasks' work folders are made in this folder.
-    jobs: Path  # This folder has Shaman's checkouts, whose blobs must not be deleted.
+    # The job folders made by Shaman, Flamenco's upload API, are here; their blobs must be kept.
+    jobs: Path
     url: Callable[[], str]  # Returns the address of this node's own API.
     percent: Callable[[], int]  # Returns how much of the disk the files of jobs may use.
     job_title: Callable[[JobId, str], str]  # Returns a job's name with its version number.
     # Returns the path on this machine for the name of each shared folder.
     shared_folders: Callable[[], Mapping[str, str]] = dict
     keeps_raw_passes: Callable[[], bool] = lambda: True
-    # Records that a job is the last version again, after a revert to it.
+    # After a revert to a job, this records that the job counts as its shot's latest version again.
     on_reverted: Callable[[JobId], None] = lambda _: None
     to_local: Callable[[str], str] = str  # Translates a shared folder's path for this machine.
 
@@ -195,7 +196,7 @@ class DeletedJobs(TransferPart):
         await repeat(lambda: self.clean_up(clock.now_ms() / 1000), DAY_S, "deleting files of jobs")
 
     async def clean_up(self, now_s: float) -> None:
-        """Delete idle work folders, unused passes and blobs, and records of files that are gone."""
+        """Delete idle work folders, unused raw passes and blobs, and records of missing files."""
         passes = self._disk_cache.raw_passes
         await asyncio.to_thread(passes.free, unused_since_s=now_s - KEEP_RAW_PASSES_S)
         await asyncio.to_thread(self._delete_idle_inputs, now_s - DAY_S)
@@ -210,7 +211,8 @@ class DeletedJobs(TransferPart):
             log.info("deleted %d files of deleted jobs (%s)", deleted.blobs, size)
         jobs = {job.job for job in await self._files.jobs_with_files()}
         for folder, disk in await asyncio.to_thread(self._output_folders.forget_old, jobs):
-            with suppress(OSError, drives.NotAnswering):  # An unreadable folder keeps its records.
+            # The records of a folder's files are kept while that folder cannot be read.
+            with suppress(OSError, drives.NotAnswering):
                 await drives.run(folder, self._output_folders.forget_missing_files, folder, disk)
 
     def _delete_idle_inputs(self, before_s: float) -> None:

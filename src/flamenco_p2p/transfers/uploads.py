@@ -91,7 +91,8 @@ class Uploads:
             piece = bytearray()
             while blobs and len(piece) < PIECE_BYTES:
                 if blobs[0].size > SMALL_BYTES or not self._blobs.touch_intact(blobs[0]):
-                    blobs.clear()  # Stop here, or later blobs would be taken for this one.
+                    # End the stream, or the receiver would take the next blob's bytes for this one.
+                    blobs.clear()
                     break
                 blob = blobs.popleft()
                 piece += self._blobs.read(blob, 0, blob.size)

@@ -25,8 +25,8 @@ _GROWTH_BYTES: Final = 1_000_000_000  # Later frames may need this much more eve
 
 IS_SUPPORTED: Final = sys.platform == "linux"
 
-# A shell sets its own score and then becomes the program. So all programs that it starts inherit
-# the score, and this process never has it.
+# A shell sets its own out-of-memory score and then becomes the program. So all programs that it
+# starts inherit the score, and this process never has it.
 _SET_SCORE_AND_EXEC: Final = 'echo "$0" > /proc/self/oom_score_adj; exec "$@"'
 
 
@@ -41,7 +41,7 @@ class MemoryMonitor:
         self.peak_bytes = max(self.peak_bytes, used_bytes)
 
     async def run(self, *, is_open: bool = False) -> None:
-        """Measure until cancelled. With `is_open`, Blender has loaded, so rare samples suffice."""
+        """Measure until cancelled; less often if Blender `is_open` and has loaded its scene."""
         pause_s = _MAX_PAUSE_S if is_open else _FIRST_PAUSE_S
         while True:
             await asyncio.sleep(pause_s)
@@ -99,7 +99,8 @@ class FrameMemory:
     def __init__(self) -> None:
         self.is_too_large = False  # True if Blender keeps growing, or little memory is left.
         self.is_scene_too_large = False  # True if Blender got too large while it kept the scene.
-        self._first_bytes: dict[bool, int] = {}  # The key says whether Cycles kept the scene.
+        # This has the first measurement with the scene kept between frames (True), and without.
+        self._first_bytes: dict[bool, int] = {}
 
     def add(self, used_bytes: int, free_share: float, *, keeps_scene: bool = False) -> None:
         first_bytes = self._first_bytes.get(keeps_scene) or used_bytes

@@ -32,7 +32,7 @@ _COLOUR_FILTER: Final = (
     "setparams=range=tv:colorspace=bt709:color_primaries={}:color_trc={}"
 )
 _COLOUR_TAGS: Final = "-colorspace bt709 -color_primaries {} -color_trc {} -color_range tv"
-"""These tags repeat what the filter sets, because the encoders of FFmpeg 4 ignore the filter's."""
+"""These options repeat what `_COLOUR_FILTER` sets, as FFmpeg 4's encoders ignore those values."""
 
 # The keys are the codes in a PNG's chunk `cICP`, and the values are FFmpeg's names for them.
 _PRIMARIES: Final = {b"\x09": "bt2020", b"\x0c": "smpte432"}
@@ -73,7 +73,7 @@ def replace_missing_encoder(args: Sequence[str], encoders: Collection[str]) -> l
 
 
 def remove_options(args: Sequence[str], options: Collection[str]) -> list[str]:
-    """Return arguments without some options and their values."""
+    """Return `args` without the given options and the value that follows each of them."""
     kept: list[str] = []
     words = iter(args)
     for word in words:

@@ -22,27 +22,29 @@ _GAIN: Final = 0.9
 """More Blenders are only kept if the time per frame falls to this fraction, or lower."""
 
 _LEAST_ROOM: Final = 0.2
-"""Cycles tries a second Blender if the idle cores are at least this part of what one uses."""
+"""For Cycles, a second Blender is tried if this fraction of one Blender's cores is idle."""
 
 _LEAST_ROOM_ON_CARD: Final = 0.7
-"""A further Blender on a card needs idle cores for this part of what one Blender uses.
+"""A further Blender on a graphics card is tried if this fraction of one Blender's cores is idle.
 
-The value is high because drawing fills the cores itself on a machine without a real card.
+The value is high because, on a machine without a real card, EEVEE fills the cores by itself.
 """
 
 _LEAST_WAITING: Final = 1 / 3
 """Cycles shares a card only if preparing and saving take more than this part of a frame."""
 
 _STARTS_BEFORE_TRIAL: Final = 20
-"""A card only gets more Blenders once the job has run here for this many times their start-up.
+"""More Blenders share a graphics card only after the job has run here for so many start-up times.
 
 A worker does not know how much work is left. If the job ends while a further Blender starts, it
 waits for that Blender's first frame, and so loses at most a twentieth of its time.
 """
 
-_STARTS_BEFORE_FURTHER_CARD: Final = 3  # The wait is short, as another card almost surely helps.
+# An unused graphics card gets a Blender after only so many start-up times: it almost surely helps.
+_STARTS_BEFORE_FURTHER_CARD: Final = 3
 
-_WATCH_AHEAD_S: Final = 15.0  # The card's memory is watched this long before a trial is due.
+# Measuring the graphics card's memory begins this long before more Blenders are to be tried.
+_WATCH_AHEAD_S: Final = 15.0
 _ROOMY_CARD_SHARE: Final = 0.8  # Blenders are added until this share of a card's memory is used.
 # A fuller card gets fewer Blenders: NVIDIA's driver for Windows reports no error, but gets slow.
 FULL_CARD_SHARE: Final = 0.92
@@ -69,7 +71,8 @@ class _Sample(NamedTuple):
 class FramesAtOnce:
     """Finds by trial how many Blenders render the present series of frames fastest.
 
-    A series is a set of frames with comparable times: a job, or its probes for one sample count.
+    A series is a set of frames with comparable times: a job, or its test frames with one number of
+    samples.
     """
 
     def __init__(self, cores: int) -> None:
@@ -80,9 +83,11 @@ class FramesAtOnce:
     def _begin(self, series: str) -> None:
         self._series = series
         self._samples: list[_Sample] = []
-        self._frame_s: dict[int, float] = {}  # This maps each kept Blender count to its frame time.
+        # This has the time per frame for each number of Blenders that has proved worthwhile.
+        self._frame_s: dict[int, float] = {}
         self._rendered_s = 0.0
-        self._card_share: float | None = None  # This is the card's peak memory share at this count.
+        # This is the peak share of the card's memory in use with the present number of Blenders.
+        self._card_share: float | None = None
         self._is_settled = False
         self._count = 1
         self._uses_card = False
@@ -116,7 +121,8 @@ class FramesAtOnce:
         if series != self._series:
             return
         self.batch = 1 if cost is None else wanted_size(cost.seconds)
-        if cost is None:  # The time of a start or of a suspension would falsify the measurement.
+        # The task included a start of Blender or a suspension, which would falsify the measurement.
+        if cost is None:
             self._samples.clear()
 
     def add(
@@ -156,7 +162,7 @@ class FramesAtOnce:
             return
         if used_share > FULL_CARD_SHARE:
             self.step_back(blenders)
-        if self._samples:  # Without samples, some Blenders are still loading the scene.
+        if self._samples:  # Until a frame has been timed, Blenders may still be loading.
             self._card_share = max(used_share, self._card_share or 0.0)
 
     def step_back(self, blenders: int) -> None:
@@ -165,9 +171,9 @@ class FramesAtOnce:
             self._settle(max((kept for kept in self._frame_s if kept < blenders), default=1))
 
     def _has_measured(self) -> bool:
-        """Return whether there are enough samples to judge the present number of Blenders.
+        """Return whether enough tasks were timed to judge the present number of Blenders.
 
-        Only whole rounds count, because Blenders that began together also end frames together.
+        The tasks must be a multiple of that number, as Blenders that began together end together.
         """
         rounds, rest = divmod(len(self._samples) - 1, self._count)
         needed = _ROUNDS_ALONE if self._count == 1 else _ROUNDS_TOGETHER
@@ -226,7 +232,6 @@ class FramesAtOnce:
             self._try(count)
 
     def _try_all_cards(self, cost: FrameCost, room_for_more: int) -> None:
-        """Try one Blender on each card."""
         count = min(cost.cards, 1 + room_for_more, MOST)
         if self._rendered_s >= _STARTS_BEFORE_FURTHER_CARD * cost.start_s:
             self._cards, self._has_tried_cards = count, True
@@ -241,7 +246,7 @@ class FramesAtOnce:
         wait_s = _STARTS_BEFORE_TRIAL * cost.start_s - self._rendered_s
         self.watches_card = on_each > 1 or (more > 0 and wait_s < _WATCH_AHEAD_S)
         if more <= 0 or wait_s > 0 or self._card_share is None:
-            return  # The next measurement decides again.
+            return  # It is too early or there is no room; the next measurement decides again.
         count = self._cards * min(on_each + more, _fitting_on_card(self._card_share, on_each))
         if count > self._count:
             self._try(count)

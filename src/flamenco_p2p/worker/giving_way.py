@@ -36,7 +36,7 @@ from flamenco_p2p.worker.tasks.task_run import Stage, TaskRun
 log = logging.getLogger(__name__)
 
 LOOK_S: Final = 10.0
-# Other people's tasks thus stop within two seconds of any input.
+# With a check this often, other people's tasks stop within two seconds of any key or mouse input.
 LOOK_WHILE_RENDERING_S: Final = 1.0
 
 
@@ -57,14 +57,15 @@ ENDS_WITHIN_S: Final = 1.0
 
 _WHY: Final = "Rendering for the farm"
 _UNTIL_END_OF_INPUT: Final = "cat"
-_SYSTEM_BUS: Final = Path("/run/dbus/system_bus_socket")  # Without it, nothing suspends a machine.
+# Without this socket, the machine has no service that would put it to sleep.
+_SYSTEM_BUS: Final = Path("/run/dbus/system_bus_socket")
 # Desktops get their own programs: they ignore logind's inhibitors, or because of them ask for a
 # password when people send the machine to sleep.
 _GNOME_PROGRAM: Final = (
     *("gnome-session-inhibit", "--inhibit", "suspend", "--reason", _WHY, _UNTIL_END_OF_INPUT),
 )
 _DESKTOP_PROGRAMS: Final = {
-    # kde-inhibit gives its command an input that never ends, so `tail` watches this process.
+    # kde-inhibit never closes its command's input, so `tail --pid` waits for this process to end.
     "KDE": ("kde-inhibit", "--power", "tail", "-f", "/dev/null", "--pid", str(os.getpid())),
     "GNOME": _GNOME_PROGRAM,
     "X-Cinnamon": _GNOME_PROGRAM,
@@ -126,7 +127,7 @@ class GivingWay:
         self._wake.set()
 
     def report_again(self) -> None:
-        """Repeat the report for a new manager, which may be from another part of a split farm."""
+        """Tell a new manager for whom this machine renders; after a split, it may not know."""
         self._reported = None
         self._has_looked.set()
 
@@ -147,7 +148,7 @@ class GivingWay:
             self._update_keep_awake()
 
     async def introduce(self) -> None:
-        """Tell the farm after a sign-on for whom this machine renders; it may be another farm."""
+        """Report for whom this machine renders after each sign-on, which may be to a new farm."""
         if self._sensor is not None:
             self._is_signed_on, self._reported = True, None
             await self.look()
@@ -200,7 +201,7 @@ class GivingWay:
                 run.slot.set_gentle(is_gentle=judgement.is_gentle)
 
     def _update_keep_awake(self) -> None:
-        """Keep the machine awake while it renders, but not for tasks that wait."""
+        """Keep the machine awake as long as any task runs that is not suspended."""
         self._keep_awake.set_needed(is_needed=any(not run.is_suspended for run in self.runs))
 
     async def _stop(self, run: TaskRun) -> None:
@@ -228,7 +229,8 @@ class GivingWay:
             held=tuple(sorted(filter(None, held))),
         )
         if self._is_signed_on and availability != self._reported:
-            self._reported = availability  # Set this first: `report_again` may reset it meanwhile.
+            # Set this before the request, during which `report_again` may reset it.
+            self._reported = availability
             try:
                 await self._farm.report_availability(availability)
             except FarmError as error:

@@ -59,7 +59,8 @@ class WorkerLoop:
         self.requests = FarmRequests(self._farm, options, self._runner)
         self._machine = WorkerStateMachine(once=options.once)
         self._events: asyncio.Queue[tuple[Event, int]] = asyncio.Queue()
-        self._pending: dict[str, asyncio.Task[None]] = {}  # Each kind has at most one request.
+        # At most one request of each kind is open; the keys are "main" and "may-i-run".
+        self._pending: dict[str, asyncio.Task[None]] = {}
         self._ended = asyncio.Event()
 
     async def stop(self) -> None:
@@ -184,16 +185,18 @@ class FarmRequests:
             await asyncio.sleep(request.seconds * random.uniform(0.9, 1.1))  # noqa: S311 - no secret
             request = request.then
         if isinstance(request, _ENDS_TASKS_BESIDE):
-            # After such a request, the farm would take the parallel tasks away from the worker.
+            # The farm would take back the tasks in the further slots on this request; finish them.
             await self._runner.finish_beside()
-        # Dropped tasks report first, or the farm would hand out their finished frames again.
+        # Tasks that were reserved and then given up report first, or the farm would hand out their
+        # finished frames again.
         if not isinstance(request, sm.AskMayRun):
             await self._runner.until_dropped()
         try:
             return await self._perform(request)
         except FarmSaid as error:
             is_unknown = isinstance(request, _REGISTER_IF_REFUSED) and error.answered == 403
-            if is_unknown and not self._has_just_registered:  # This is usual after a removal.
+            # A worker that was removed from the farm is refused once, which needs no warning.
+            if is_unknown and not self._has_just_registered:
                 log.info("the farm does not know this worker, so it registers again")
             else:
                 log.warning("%s: %d, %s", type(request).__name__, error.answered, error)
@@ -256,7 +259,8 @@ class FarmRequests:
         finally:
             self._long_poll = None
         if isinstance(answer, AssignedTask) and answer.uuid in running:
-            return NothingToDo(held=False)  # An older manager hands out a running task again.
+            # An older manager may hand out a task that this worker is already running.
+            return NothingToDo(held=False)
         return answer
 
     async def _ask_for_next_task(self, after: str) -> Event:
@@ -271,7 +275,7 @@ class FarmRequests:
         return credentials is not None
 
     async def _register(self) -> None:
-        # Repeat the same request until an answer arrives, so that there is never a second worker.
+        # A retry uses the same secret and key, so that the farm never registers this worker twice.
         if self._pending is None:
             self._pending = secrets.token_hex(32), format_id(clock.fresh_request_id())
         secret, key = self._pending

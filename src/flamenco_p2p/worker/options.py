@@ -23,7 +23,7 @@ class WorkerOptions(Struct, frozen=True, kw_only=True):
     node_id: bytes | None = None
     can_restart: bool = False  # True if the worker is started again after it ends with `RESTART`.
     once: bool = False  # If True, the worker runs at most one task.
-    oom_score_adjust: int | None = None  # Programs of tasks get this OOM score, unless it is None.
+    oom_score_adjust: int | None = None
     # Without a provider, no job files are downloaded.
     file_provider: TaskFileProvider | None = None
     sensor: PresenceSensor | None = None  # Without a sensor, the worker never gives way to people.

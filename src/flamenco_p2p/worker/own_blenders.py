@@ -17,7 +17,7 @@ async def own_blenders(data_dir: Path, named: str = "") -> Programs:
     """Find the Blenders of this machine. `named` adds the path of the artist's own Blender."""
     settings = await asyncio.to_thread(load_config, data_dir, {}, {})
     copies = await asyncio.to_thread(CopyFolder(data_dir).blenders)
-    # The add-on saves this script if the named Blender may need it to start.
+    # The add-on saves a start script if the artist's Blender may need environment variables.
     script = start_script(data_dir, named)
     artists = [str(script), named] if await asyncio.to_thread(script.exists) else [named]
     return await find_blenders([*filter(None, artists), *settings.config.blenders], copies)

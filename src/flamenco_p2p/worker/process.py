@@ -49,9 +49,10 @@ NICE_INCREMENT: Final = 5  # People and the node come first; an idle machine ren
 LOWEST_NICE_INCREMENT: Final = 19
 
 _MAX_LINE_BYTES: Final = 40 * 1024
-# With more unread chunks (up to 256 KiB each), the program must wait.
+# Reading pauses at this many unread chunks of output (up to 256 KiB each), which slows the program.
 _MAX_QUEUED_CHUNKS: Final = 8
-# Reading may pause after a smaller chunk: it is a quarter of a pipe, so the program does not block.
+# After a chunk of output smaller than this, reading pauses briefly to let lines collect. The size
+# is a quarter of a pipe's buffer, so the program does not block meanwhile.
 _SMALL_CHUNK_BYTES: Final = 16 * 1024
 _FIRST_GATHER_S: Final = 0.001
 _LONGEST_GATHER_S: Final = 0.016
@@ -327,9 +328,9 @@ if sys.platform == "win32":
     }
 
     def lower_priority(pid: int) -> None:
-        """Keep the fast cores for the program; `_OWN_GROUP` has set its priority at the start.
+        """Keep Windows from confining a program with a low priority to the efficiency cores.
 
-        Windows may confine low priorities to efficiency cores, also on an idle machine.
+        Windows may do so even on an idle machine. `_OWN_GROUP` has lowered the priority itself.
         """
         _for_each(_process_tree(pid), _forbid_throttling)
 
@@ -387,7 +388,7 @@ else:
         lower_priority(pid, LOWEST_NICE_INCREMENT)
 
     def _lower_session_priority(pid: int) -> None:
-        """Give a program's session its priority, as Linux may first share the CPU by sessions."""
+        """Give a program's session the same nice value, as Linux may divide the CPU by sessions."""
         written = None
         with suppress(OSError):  # The program has ended, or this system has no session priorities.
             while written != (nice := max(0, os.getpriority(os.PRIO_PROCESS, pid))):

@@ -150,11 +150,13 @@ class Programs(Struct, frozen=True):
     denoised_by_processor: set[str] = field(default_factory=set)
     # OpenGL has drawn these .blend files after Vulkan had failed.
     without_vulkan: set[str] = field(default_factory=set)
-    # In these rounds of jobs (see `HoldOrder`), a Blender has ended while it made frame keys.
+    # In these jobs, until their next requeuing, a Blender has ended while it computed frame keys.
+    # The entries are values of `HoldOrder.round`.
     without_keys: set[str] = field(default_factory=set)
-    # In these jobs, a Blender has given up, or has saved a frame that was not requested.
+    # These jobs are rendered without shortcuts here, as a Blender has ended to avoid saving a wrong
+    # frame, or has saved a frame that was not requested.
     in_safe_mode: set[str] = field(default_factory=set)
-    # This has the jobs whose scene Cycles has kept here; False means that it must not do so again.
+    # The keys are jobs whose scene Cycles has kept between frames; False forbids doing so again.
     keeps_scene: dict[str, bool] = field(default_factory=dict)
 
     def without(self, commands: Collection[tuple[str, ...]]) -> Programs:
@@ -323,7 +325,7 @@ async def probe_blender(kind: BlenderKind, path: str) -> BlenderProgram | str:
 
 
 async def _embedded_blender() -> BlenderProgram | list[str] | None:
-    """Return the Blender from the `bpy` wheel, or else its output; None if there is no wheel."""
+    """Return the `bpy` wheel's Blender; its output if it does not work; None without the wheel."""
     wheel = await asyncio.to_thread(importlib.util.find_spec, "bpy")
     if wheel is None or wheel.origin is None:
         return None
@@ -335,7 +337,7 @@ async def _embedded_blender() -> BlenderProgram | list[str] | None:
 
 
 async def _version_of(file: str, argv: Sequence[str]) -> Version | list[str]:
-    """Return the version of the Blender `file`, which `argv` starts, or else its output."""
+    """Return the version of the Blender `file`, started by `argv`; its output if that fails."""
     if known := re.fullmatch(r"(\d+) (\d+) (\d+)\n", await asyncio.to_thread(cached_answer, file)):
         return int(known[1]), int(known[2]), int(known[3])
     answer = await _program_output((*argv, "--version"))

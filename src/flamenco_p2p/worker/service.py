@@ -131,7 +131,7 @@ class WorkerService:
         return not {"-y", "--enable-autoexec"}.isdisjoint(str(command["exeArgs"]).split())
 
     def waiting_blender(self, program: Sequence[str]) -> AskBlender | None:
-        """Return a function to question the early Blender, if it is idle and is this program."""
+        """Return a function to ask `program` about a scene, if that Blender waits for a job."""
         blender = None if self._worker is None else self._worker.early_blender.waiting(program)
         return None if blender is None else blender.ask
 
@@ -153,7 +153,7 @@ class WorkerService:
 
     @property
     def has_ended(self) -> bool:
-        """Whether the worker has stopped or failed for as long as this node runs."""
+        """Whether the worker has stopped or failed, and will not start again in this process."""
         return self._ended.is_set()
 
     @property
@@ -168,7 +168,9 @@ class WorkerService:
         self.more_programs = more
         if self._worker is None:  # The worker is starting, and will pick up the new programs.
             return
-        if more.awaits_blender:  # Skip the slow search, as frames would fail meanwhile.
+        # The Blender that jobs name is still being copied. Skip the slow search for programs, as
+        # the worker would take frames meanwhile, and fail them.
+        if more.awaits_blender:
             programs = replace(self._worker.programs, more=more)
         else:
             programs = await find_programs(self.config.blenders, more)
@@ -192,7 +194,8 @@ class WorkerService:
     async def stop(self) -> None:
         """Stop the worker and wait until it has signed off."""
         self._stopping = True
-        if self._search is not None:  # The search can be slow, as after an update of Blender.
+        # The search for installed programs can take long, for example after an update of Blender.
+        if self._search is not None:
             self._search.cancel()
         if self._worker is not None:
             await self._worker.stop()
@@ -207,7 +210,7 @@ class WorkerService:
         if search.cancelled():
             return State.OFFLINE
         programs = search.result()
-        if self.programs.done():  # The future still has the result from before a restart.
+        if self.programs.done():  # After a restart, the future still holds the old programs.
             self.programs = asyncio.get_running_loop().create_future()
         self.programs.set_result(programs)
         programs = await devices.with_known_devices(programs)

@@ -14,7 +14,8 @@ from msgspec import Struct
 
 from flamenco_p2p.client.answers import AssignedTask, NothingToDo, StateWanted
 
-FIRST_MAY_RUN_AFTER_S: Final = 0.25  # Many tasks have ended by then, and never need to ask.
+# The worker first asks after this long whether a task may continue; many tasks have ended by then.
+FIRST_MAY_RUN_AFTER_S: Final = 0.25
 SHORT_TASK_S: Final = 3.0
 """After a task shorter than this, the worker reserves its next task early.
 
@@ -31,7 +32,7 @@ SIGN_OFF_LIMIT_S: Final = 3.0
 
 class WorkerStateMachine:
     def __init__(self, *, once: bool = False) -> None:
-        """With `once`, the worker leaves after one task, without one, or instead of sleeping."""
+        """With `once`, the worker leaves after one task, if there is none, or if told to sleep."""
         self._once = once
         self._state = State.STARTING
         self._is_registered = True
@@ -40,10 +41,10 @@ class WorkerStateMachine:
         self._reporting = False
         self._tasks_are_short = False
         self._next_task_requested = False  # This stays True once the next task is reserved.
-        # True from the programs' end until the next task is requested.
+        # True from the end of the present task's programs until the next task is requested.
         self._next_task_is_due = False
         self._leaving: State | None = None  # If set, the worker leaves after its present task.
-        self._state_reported = False  # True once the farm knows the present state.
+        self._state_reported = False
         self._programs_changed = False  # True if the programs have changed since the last sign-on.
         self._request_failures = 0  # This counts the failures since the last successful request.
         self._watch_failures = 0
@@ -73,7 +74,7 @@ class WorkerStateMachine:
             case StopRequested() | FinishRequested():
                 return self._stop(at_once=isinstance(event, StopRequested))
             case ProgramsChanged():
-                # The next sign-on, between two tasks, tells the farm.
+                # The farm learns of the new programs at the next sign-on, between two tasks.
                 self._programs_changed = True
                 return []
             case MayRun() | Failed(question=AskMayRun()):
@@ -95,7 +96,8 @@ class WorkerStateMachine:
                 self._is_registered = True
                 return [SignOn()]
             case SignedOn(wanted, is_outdated):
-                # A worker that signs on again for its programs stays awake, whatever its schedule.
+                # A worker that signs on again only to report changed programs stays awake, even if
+                # its sleep schedule says otherwise.
                 stays_awake = self._programs_changed and self._state is State.AWAKE
                 self._wanted = State.AWAKE if stays_awake else wanted
                 self._programs_changed = is_outdated
@@ -183,9 +185,9 @@ class WorkerStateMachine:
                 return []
 
     def _ask_for_due_task(self, after: str) -> list[Instruction]:
-        """Ask for the next task once the programs have ended and no such request is open.
+        """Ask for the next task once this task's programs have ended and no such request is open.
 
-        An early request may only turn out fruitless after their end; it is then repeated once.
+        If an earlier request finds no task only after the programs' end, it is repeated once.
         """
         if self._next_task_requested or not self._next_task_is_due:
             return []

@@ -37,7 +37,7 @@ class AskedFrames:
         return is_other or self._ended > len(self._frames)
 
     def _frame_of(self, saved: str) -> int | None:
-        """Return the frame number in a saved file's name; None unless it has the requested path."""
+        """Return a saved file's frame number; None if it does not match the output path."""
         folder, _, name = self._output.replace("\\", "/").rpartition("/")
         parts = _NUMBERED_NAME.fullmatch(name if "#" in name else name + _DEFAULT_HASHES)
         file = PurePath(saved)

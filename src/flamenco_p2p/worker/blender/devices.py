@@ -66,7 +66,8 @@ _NO_DISPLAY: Final = re.compile(
 _ONE_CARD: Final = (
     "It uses only one card. To use all, choose Vulkan in Blender's Preferences > System."
 )
-_CLOCK_CHANGES_S: Final = 60.0  # Setting the clock shifts the machine's boot time.
+# Boot times that differ by less count as the same boot, as setting the clock shifts the boot time.
+_CLOCK_CHANGES_S: Final = 60.0
 
 
 class _CachedAnswer(msgspec.Struct, frozen=True):
@@ -92,7 +93,7 @@ def known_devices(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDe
 
 
 async def with_known_devices(programs: Programs) -> Programs:
-    """Add the devices that need no probe: cached ones, and none on a machine without a card."""
+    """Add each Blender's render devices, if the cache or the lack of a graphics card tells them."""
 
     def find() -> Programs:
         drivers = graphics_drivers()
@@ -115,7 +116,7 @@ async def ask_for_devices(programs: Programs) -> Programs:
                 known = await _ask(blender, drivers)
                 await asyncio.to_thread(_cache_answer, blender, drivers, known)
             except Exception as error:
-                # The farm waits for an answer, so a failure must give one, too.
+                # The farm waits to learn the devices, so even a failed search must give a result.
                 log.exception("asking %s for graphics cards failed", blender.path)
                 known = RenderDevices(problem=f"Looking for graphics cards failed: {error!r}")
         answers.append(known)
@@ -134,7 +135,7 @@ async def with_drawing_setups(programs: Programs) -> Programs:
 
 
 def _with_advice(blender: BlenderProgram) -> BlenderProgram:
-    """Tell people if Vulkan would let EEVEE use further cards."""
+    """Return the Blender with a hint for people if Vulkan would let EEVEE use more cards."""
     devices, setup = blender.devices, blender.drawing
     if devices is None or setup is None or devices.eevee is not Drawing.GPU:
         return blender
@@ -309,7 +310,7 @@ async def _run(argv: Sequence[str]) -> tuple[DeviceFacts, list[str], int | None]
 def _evaluate(facts: DeviceFacts, lines: Sequence[str], status: int | None) -> RenderDevices:
     """Turn a probe's output into Blender's devices. `status` is None if it did not end in time."""
     cards = facts.get("cards")
-    # A Blender that ended normally without an answer may be able to draw.
+    # Without a word on EEVEE, it only counts as impossible if Blender has crashed or hung.
     silence = Drawing.IMPOSSIBLE if status != 0 else Drawing.UNKNOWN
     eevee = Drawing(facts.get("eevee", silence))
     failure = {None: "did not answer", 0: "gave no answer"}.get(status, "crashed")

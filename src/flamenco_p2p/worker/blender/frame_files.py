@@ -93,7 +93,7 @@ def outdated_frames(
 def unfinished_frames(patterns: Iterable[str], *, known: Collection[str]) -> list[str]:
     """Return the files that `patterns` match and that are not complete pictures. Blocks.
 
-    `known` files and files with the farm's mark count as complete, and are not read.
+    `known` files, and files that are still as the farm wrote them, count as complete unread.
     """
     unknown = (path for path in dict.fromkeys(matching_files(patterns)) if path not in known)
     unmarked = (path for path in unknown if not has_output_mark(path))
@@ -109,9 +109,10 @@ def move_unfinished_frames_aside(patterns: Iterable[str], *, known: Collection[s
 
 
 def check_skipped_frames(skipped: Iterable[str]) -> str | None:
-    """Rename skipped frames of the farm that a power failure has damaged. Blocks.
+    """Rename frames that Blender skipped as existing, but that are incomplete. Blocks.
 
-    Returns a sentence about the first such frame, or None.
+    Only files that the farm has written are checked; a power failure may have damaged them. Returns
+    a sentence about the first such frame, or None.
     """
     marked = (path for path in dict.fromkeys(skipped) if has_output_mark(path))
     broken = [path for path in marked if check_image(Path(path)) is ImageState.BROKEN]
@@ -137,7 +138,7 @@ def _set_aside(path: str) -> Path:
 
 
 def claim_saved(path: str) -> None:
-    """Record that the farm has made a file which Blender has saved without staging. Blocks."""
+    """Mark a file as made by the farm, if Blender has saved it straight to its place. Blocks."""
     with suppress(OSError):  # `check_saved_frames` reports a file that cannot be read.
         if not has_output_mark(path):
             Writer.for_shared(Path(path).parent, drives.progress).claim(Path(path))

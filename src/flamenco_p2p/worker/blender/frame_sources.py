@@ -15,7 +15,9 @@ from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 
 
 class FrameSources:
-    """Reads from the output of one request which keys, raw passes and files its frames have.
+    """Reads from Blender's output for one request what the frames are made from.
+
+    That is their keys (digests of all that makes a picture), raw passes, and the opened files.
 
     `identity` is the `file_identity` that the .blend had before the request.
     """
@@ -31,7 +33,7 @@ class FrameSources:
         """Parse a line of Blender's output; return whether it was consumed and needs no logging."""
         if line.endswith(marks := (lines.KEYS_BEGIN, lines.KEYS_END)):
             self.is_making_keys = line.endswith(lines.KEYS_BEGIN)
-            return line in marks  # If a message without a line end precedes the mark, log the line.
+            return line in marks  # Other text may precede the marker, and must then be logged.
         with suppress(msgspec.DecodeError):  # A script of the file may print anything.
             if line.startswith(lines.FRAME_KEY):
                 key = line.removeprefix(lines.FRAME_KEY)
@@ -48,7 +50,7 @@ class FrameSources:
         return False
 
     def take_keys(self) -> list[RecordedKey]:
-        """Return the keys since the last call, as far as they fit into a report."""
+        """Return the frame keys printed since the last call, as many as fit into a report."""
         keys, self._keys = self._keys, []
         return keys[:MAX_AT_ONCE]
 

@@ -21,10 +21,11 @@ async def differs_from_earlier(
     programs: Programs,
     copies: Path | None = None,
 ) -> bool:
-    """Return whether a saved file differs from the earlier picture that the job has brought for it.
+    """Return whether a saved frame differs from the same frame of the shot's earlier version.
 
-    Files that cannot be compared count as different. `copies` is the folder of the earlier
-    pictures in a shared folder; see `files/check_copies`.
+    Only frames for which the job includes such an earlier picture are compared. Files that cannot
+    be compared count as different. If the job is in a shared folder, the earlier pictures are in
+    the folder `copies`; see `files/check_copies`.
     """
     pairs = await drives.wait(saved[0], _pairs, saved, folders, copies) if saved else []
     if not pairs:
@@ -58,5 +59,5 @@ def _pairs(
 
 
 def _beside(picture: Path) -> Path:
-    """Return the path beside a picture at which older versions put the earlier picture's copy."""
+    """Return where older releases of this program put the copy to compare `picture` with."""
     return picture.with_name(name_to_compare(picture.name))

@@ -64,8 +64,8 @@ _DRAWING_LACKS_MEMORY: Final = (
     r"Most likely (?:out of GPU memory|an out of memory issue)|"
     r"Unable to upload data to \w+ buffer .*could not be allocated"
 )
-# The added lines may mean a full card. But they have other causes, too, such as a missing texture,
-# or Blender finds a way around the problem.
+# These lines may mean that the graphics card's memory is full. Those beyond `_DRAWING_LACKS_MEMORY`
+# prove nothing: they have other causes, too, such as a missing texture, or Blender recovers.
 _DRAWING_MAY_LACK_MEMORY: Final = re.compile(
     f"{_DRAWING_LACKS_MEMORY}|"
     r"GL_OUT_OF_MEMORY|VK_ERROR_OUT_OF_DEVICE_MEMORY|could be an out of memory|"
@@ -159,7 +159,7 @@ class BlenderOutput:
         if took := _FRAME_TIME.search(line):
             self.finished += 1
             saving_s = _seconds(took[2] or "0")
-            # Blender's times may round to zero.
+            # Blender rounds its times, but even the quickest frame must not count as 0 seconds.
             rendering_s = max(0.001, _seconds(took[1]) - saving_s)
             return ParsedLine(
                 step=True, ends_frame=":" in took[1], rendering_s=rendering_s, saving_s=saving_s
@@ -189,7 +189,10 @@ class BlenderOutput:
 
     @property
     def frames(self) -> int:
-        """The number of rendered and skipped frames. Some Blenders omit the time or the file."""
+        """The number of rendered and skipped frames.
+
+        Both time lines and file lines are counted, as some Blenders print only one kind.
+        """
         return max(self.finished, self._written)
 
     def failure_reasons(self) -> list[Notice]:
@@ -205,9 +208,10 @@ class BlenderOutput:
         return self.likely_reasons() or [said(quote_error(self._last_lines))]
 
     def with_suspected_card(self, why: Sequence[Notice]) -> list[Notice]:
-        """Add to a failure that a graphics card rendered, unless another cause is known.
+        """Return a failure's reasons, adding the graphics card as a suspect if no cause is known.
 
-        Cards and drivers fail with countless texts, or crash. Only another device can tell.
+        Cards and drivers fail with countless texts, or crash. Only a retry on another device shows
+        whether the card was at fault.
         """
         is_known = any(one.code != errors.CARD_FAILED for one in self.failure_reasons())
         if not self._card_type or is_known or is_out_of_memory(why):
@@ -230,7 +234,7 @@ class BlenderOutput:
         elif error := error_in(line):
             self._last_error = said(f"Blender says: {error}")
         elif line.startswith("- ") and (last := str(self._last_error)).endswith(":"):
-            # The first item explains the error.
+            # An error that ends with a colon is followed by a list, whose first item explains it.
             self._last_error = said(last + line.removeprefix("-"))
 
     def _parse_traceback(self, line: str) -> BlenderIssue | None:
@@ -444,7 +448,7 @@ _PATTERNS: Final = (
     _fails_task(
         _DRAWING_LACKS_MEMORY, _saying("The graphics card ran out of memory while Blender drew.")
     ),
-    # The denoiser writes this in lower case; Cycles' message about main memory has a capital.
+    # Lower-case "out of memory" is the denoiser's, on the card. Cycles' "Out" means main memory.
     _fails_task(r"(?i:error):? out of memory$", errors.CARD_TOO_SMALL, needs_card=True),
     _fails_task(
         r"(?:^|[:,|] |ERROR )(?i:out of memory)(?: (?:in|on|while) .+)?[.!]?$|"

@@ -23,7 +23,8 @@ from flamenco_p2p.farm.notices import Notice, remarks
 from flamenco_p2p.in_blender.protocol.lines import OBSERVED, Observed
 from flamenco_p2p.rules.files.origins import Origins
 
-MAX_READS: Final = 20  # The limit is low, as each completed task stores its reads in the tables.
+# A task reports at most this many read files, as the farm's database stores them for each task.
+MAX_READS: Final = 20
 
 _IN_AN_ERROR: Final = re.compile(r"""['"]((?:/|[A-Za-z]:)[^'"]+)['"]|open file:? ([^'"].+)""")
 _WITHOUT_FOLDER: Final = re.compile(r"PLY Importer: (.+): Invalid PLY header")
@@ -39,24 +40,25 @@ class ObservedReads:
         self.clear()
 
     def clear(self) -> None:
-        # This maps a script's saved paths to the results' paths.
+        # This maps the path at which a script has saved a file to that file's path as a result.
         self.delivered: dict[str, str] = {}
         self._folder = ""  # This is the folder of the submitted .blend.
         # The keys are a local path and a glob pattern.
         self.found: dict[tuple[str, str], Read] = {}
         self._in_errors: set[tuple[str, str]] = set()
-        self.of_nodes: list[Notice] = []  # This has a remark on the first node that lacks a file.
+        # This has at most one remark, about the first node in the scene that lacks a file.
+        self.of_nodes: list[Notice] = []
 
     def add(self, line: str) -> bool:
-        """Parse a line of Blender's output; return whether it was only an observation."""
-        # The mark may follow a line of Blender's own that had no line end.
+        """Parse a line of Blender's output; return whether it only reported a file access."""
+        # The marker may follow a line of Blender's own that had no line end.
         before, mark, facts = line.partition(OBSERVED)
-        with suppress(ValueError):  # A script may print anything, even the mark.
+        with suppress(ValueError):  # A script may print anything, even the marker.
             match json.loads(facts) if mark else None:
                 case [Observed.OPENING]:
                     self.clear()
                 case [Observed.OPENED, str(folder)]:
-                    # The first file counts; scripts may open more.
+                    # Only the first .blend is the submitted one; scripts may open more.
                     self._folder = self._folder or folder
                 case [Observed.READ, str(path), str(pattern), int(size), bool(is_missing)]:
                     self.found[path, pattern] = Read(path, pattern, size, is_missing)
@@ -97,7 +99,7 @@ class ObservedReads:
         return _condensed(reads)
 
     def remarks(self, folders: TaskFolders, origins: Origins) -> list[Notice]:
-        """Return remarks on files that were read, but not copied or read by absolute path.
+        """Return remarks on read files that the job lacks, or that were read by absolute path.
 
         Blocks.
         """
@@ -108,8 +110,8 @@ class ObservedReads:
             if _is_copy(path, folders):
                 place = PurePath(os.path.relpath(path, folders.checkout)).as_posix()
                 found = origins.not_copied(own := origins.artists_path(place), pattern)
-                # Whatever exists here is not missing: folders of copies, and results of scripts or
-                # of awaited jobs.
+                # A path that exists here is not missing, even if it was not copied: it may be a
+                # folder of copied files, or a result of a script or of a job that this one awaited.
                 left_out += [
                     one for one in found or () if not Path(path + one[len(own) :]).exists()
                 ]

@@ -38,7 +38,8 @@ IDLE_ON_CARD_LIMIT_S: Final = 10.0  # A Blender that holds graphics memory waits
 UNUSED_LIMIT_S: Final = 180.0  # A Blender that was started early waits this long for a job.
 # After its first frame, a Blender is stuck if it uses neither processor nor disk for this long.
 STUCK_S: Final = 60.0
-SPARE_AFTER_S: Final = 1.0  # A worker without a task for so long has probably finished its job.
+# A spare Blender starts after this long without a task, when the job has probably been finished.
+SPARE_AFTER_S: Final = 1.0
 # An early Blender only starts if this share of the memory is free, as a submission needs some, too.
 ENOUGH_MEMORY: Final = 0.25
 
@@ -75,13 +76,13 @@ class ResidentBlender:
         self.early = EarlyBlender(on_start, on_end)
         self.pid = 0  # This is the id of the Blender that was started last.
         self.cost: FrameCost | None = None  # This is the cost of Blender's last frame.
-        self.record: BlenderCosts | None = None  # Blender has sent this with its last answer.
+        self.record: BlenderCosts | None = None  # Blender's last answer included these timings.
         self.used_bytes = 0  # This is Blender's memory, or 0 while it is closed.
         self.room_for_more = 0  # This many more Blenders of its size fit into the memory.
         self.idle_cores = math.inf
         self.uses_card = False  # True if the Blender of the last frame has used a graphics card.
         self.card_assists = False  # True if the processor rendered, and a card composited or drew.
-        # This is the peak number of Blenders while this one shared its card; see `SharedCard`.
+        # This is the most Blenders that were open while this one shared its graphics card.
         self.on_card = 1
         self.warnings_of_file: list[Notice] = []  # Blender gave these when it opened the file.
         self.reads = ObservedReads()  # A one-off Blender in this slot records its reads here, too.
@@ -104,7 +105,7 @@ class ResidentBlender:
 
     @property
     def is_scene_too_large(self) -> bool:
-        """Whether memory has got short while Cycles kept the scene."""
+        """Whether memory has got short while Cycles kept the scene loaded between frames."""
         return self._memory.is_scene_too_large
 
     def is_open_for(self, setup: Setup) -> bool:
@@ -155,7 +156,7 @@ class ResidentBlender:
             return status
         self._idle, self.cost, self.uses_card = blender, blender.cost, blender.uses_card
         self.card_assists, self.record = blender.card_assists, blender.record
-        # Both asyncio tasks outlive the farm's task. The next frame cancels only the closing.
+        # Measuring and closing outlive the farm's task. The next frame cancels only the closing.
         if self._measuring is None or self._measuring.done():
             self._measuring = asyncio.create_task(self._measure(blender))  # noqa: TID251
         limit_s = IDLE_ON_CARD_LIMIT_S if blender.uses_card else IDLE_LIMIT_S
@@ -223,7 +224,8 @@ class OpenBlender:
     def __init__(self, setup: Setup, on_start: OnProcess, on_end: OnProcess) -> None:
         self.setup = setup
         self.pid = 0
-        self.cost: FrameCost | None = None  # None after the first frame, which takes longer.
+        # The first frame takes longer than the others, so its cost is left as None.
+        self.cost: FrameCost | None = None
         self.record: BlenderCosts | None = None
         # True if reopening the file would leave no trace of earlier frames.
         self.can_reopen = False
@@ -237,7 +239,7 @@ class OpenBlender:
         self._mark = ""
         self._on_line: OnLine = self._keep_line
         self._first_lines: list[str] = []
-        self._first_request = 0.0, 0  # These are the seconds and the frames of the first request.
+        self._first_request = 0.0, 0  # This is the first request's duration and frame count.
         self._answer: asyncio.Future[str] | None = None
         self._slowest_s = 0.0
         self._call_mark = ""
@@ -284,7 +286,8 @@ class OpenBlender:
         self.start()
         assert self._process is not None  # noqa: S101 -- just started
         async with AsyncExitStack() as stack:
-            if self.has_rendered:  # Before that, Blender may be waiting idly for its file.
+            # Only a Blender that has rendered can count as stuck: a new one may wait for its file.
+            if self.has_rendered:
                 limit_s = max(STUCK_S, 3 * self._slowest_s)
                 timeout = idle_timeout(limit_s, is_suspended=lambda: process.is_suspended(self.pid))
                 watch = await stack.enter_async_context(timeout)
@@ -319,7 +322,7 @@ class OpenBlender:
 
     @property
     def is_called(self) -> bool:
-        """Whether Blender still owes the answer to a question, which may never come."""
+        """Whether a question sent by `ask` is still unanswered; the answer may never come."""
         return bool(self._call_mark) and not self._call_ended.is_set()
 
     async def ask(self, question: SceneQuestion, folder: str, answer_path: str) -> None:
@@ -378,7 +381,7 @@ class OpenBlender:
         if not mark:
             await self._on_line(line)
             return
-        if before:  # The mark has followed a message that had no line end.
+        if before:  # The answer's marker followed other output that had no line end.
             await self._on_line(before)
         if self._answer is not None and not self._answer.done():
             self._answer.set_result(result.strip())
@@ -393,7 +396,8 @@ def _cost_per_frame(answer: RenderAnswer, first_s: float, first_frames: int) -> 
         return None
     seconds = answer.frame_s or answer.seconds / frames
     start_s = max(0.0, first_s - first_frames * seconds)
-    if answer.keeps_scene:  # A new Blender prepares the scene again to keep it, and to check it.
+    # A new Blender would prepare the scene twice more: once to keep it, and once to check it.
+    if answer.keeps_scene:
         start_s *= 3
     if answer.needs_earlier_frames:  # A new Blender would have to evaluate all earlier frames.
         start_s = math.inf
@@ -464,15 +468,15 @@ class EarlyBlender:
     def want_spare(self, argv: Sequence[str]) -> None:
         """Set the command line for `start_spare`; with (), no spare Blender is started.
 
-        The wish is dropped once a Blender has waited for a job in vain.
+        The command line is forgotten once a Blender has waited for a job in vain.
         """
         self._spare = argv
 
     async def start_spare(self) -> None:
-        """Start the wanted Blender after a while. Cancel this when a task comes."""
+        """Start the Blender set by `want_spare` after a while. Cancel this when a task comes."""
         if self._spare:
             await asyncio.sleep(SPARE_AFTER_S)
-        if self._spare:  # The wish may have been withdrawn during the pause.
+        if self._spare:  # `want_spare` may have cleared the command line during the pause.
             await self.start(self._spare, is_awaited=False)
 
     def take(self, setup: Setup) -> OpenBlender | None:

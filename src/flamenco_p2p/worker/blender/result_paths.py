@@ -36,9 +36,9 @@ _ENDS: Final = b"\"'@,;:<>|"
 _RELATIVE_IN_BLEND: Final = rb"//[^\0-\x1f/][^\0-\x1f]{0,700}(?=\0)"
 _RELATIVE_IN_TEXT: Final = rb'(?<=["@ ])[^"@\s/][^"@\n]{0,700}?\.\w{2,4}(?=["@\r\n])'
 _WITH_RELATIVE_PATHS: Final = frozenset((".mtl", ".gltf", ".usda"))
-# A longer path may only be written into a .blend if it is in a path field, which has at least 768
-# bytes. Other texts end with their block. The next block's header gives that away, as it always has
-# a control character or the code DATA.
+# In a .blend, a path may only be replaced by a longer one inside a path field, which has at least
+# 768 bytes. Other texts have no spare room, as the header of the file's next block follows them.
+# Such a header is recognized by a control character or the code DATA.
 _FIELD_BYTES, _HEADER_BYTES = 768, 40
 _HEADER: Final = re.compile(rb"[\x01-\x1f]|DATA")
 
@@ -102,7 +102,8 @@ class ResultPaths:
             return True
         with open_blend(file) as (source, compression):
             content = bytearray(source.read())
-        for root in () if is_blend else (checkout, outputs):  # JSON may have escaped a user's name.
+        # In JSON, non-ASCII letters of these paths, as in a user's name, may be escaped.
+        for root in () if is_blend else (checkout, outputs):
             escaped, plain = (
                 json.dumps(str(root), ensure_ascii=one)[1:-1] for one in (True, False)
             )
@@ -155,7 +156,7 @@ class ResultPaths:
                 if is_relative and here and ntpath.splitdrive(here)[0] == ntpath.splitdrive(new)[0]:
                     new = "//" * is_blend + posixpath.relpath(f"/{new}", f"/{here}")
                 elif is_blend and new.startswith("//"):
-                    # Blender would take a server's "//" as relative.
+                    # Blender would take a network path that starts with "//" for a relative one.
                     new = new.replace("/", "\\")
                 new += "/" * text.endswith("/")
                 edits.append(

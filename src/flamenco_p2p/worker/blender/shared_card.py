@@ -31,7 +31,8 @@ class SharedCard:
     ) -> AsyncIterator[None]:
         """Let a Blender render at the same time as the other Blenders.
 
-        If it shares its card, `on_card` of each Blender on that card gets the number of Blenders.
+        If it shares its graphics card, `on_card` of each Blender on that card is raised to the
+        number of Blenders in `users`.
         """
         async with self._entrance:
             self._cards[blender] = card or 0

@@ -57,7 +57,7 @@ class StagedFiles:
         return bool(self.name) and self.name.partition("/")[0] in line
 
     def take_news(self) -> tuple[list[str], list[str]]:
-        """Return the files that have arrived since the last call, and the new backups."""
+        """Return the files moved into place since the last call, and the old files set aside."""
         news = self._arrived, self._backups
         self._arrived, self._backups = [], []
         return news
@@ -97,5 +97,6 @@ def delete_staging(folder: Path, *, is_task_done: bool) -> None:
         return
     doomed = folder.parent if is_task_done else folder
     delete_tree(doomed, ignore_errors=True, has_other_record=True)
-    with suppress(OSError):  # The parent is gone, or another attempt still has files there.
+    # This fails if the parent is already gone, or another attempt still has files in it.
+    with suppress(OSError):
         folder.parent.rmdir()

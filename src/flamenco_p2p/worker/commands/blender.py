@@ -87,7 +87,7 @@ async def blender_render(values: Mapping[str, Any], context: CommandContext) -> 
     parameters = Parameters("blender-render", values)
     exe, blendfile = parameters.text("exe"), parameters.text_or_empty("blendfile")
     formats = (name for word, name in pairwise(parameters.text_list("args")) if word in _FORMAT)
-    # Some Blenders lack these formats.
+    # Some Blenders cannot write certain file formats, so the task needs these as features.
     features = tuple(name for name in formats if name in FEATURES)
     need = join_device_needs(context.device_need, DeviceNeed(features=features))
     run = partial(_render_with_fallback, parameters, image_part(values), context)
@@ -123,7 +123,7 @@ async def _render_within_memory(
     program: Sequence[str],
     device_choice: Sequence[str],
 ) -> None:
-    """Render, and retry with the processor denoising if the card's memory is too small for it."""
+    """Render; if the graphics card's memory is too small, retry with denoising on the processor."""
     render = partial(_render_with_working_backend, parameters, image, context, program)
     file, known = parameters.text_or_empty("blendfile"), context.programs.denoised_by_processor
     if file not in known:
@@ -192,7 +192,8 @@ async def _render_on_shared_card(
         if blender.on_card == 1:
             raise
         card.step_back(blender.on_card)
-        if context.frame_finished is not None:  # A batch just ends; its frame is tried again later.
+        # A batch is not retried here; its failed frame is rendered again later, as a single task.
+        if context.frame_finished is not None:
             raise
         await context.log(f"note: this is rendered again, alone on the graphics card. {error}")
         async with card.alone(blender):
@@ -224,7 +225,7 @@ async def _render(
 
     is_range = image is not None and image.slices is not None
     if image is not None and is_range and context.folders is not None:
-        # An open Blender needs an output path in its request, although a range never uses it.
+        # An open Blender's request needs an output path, although a part of an image never uses it.
         output = f"{context.folders.outputs}/{RANGES_FOLDER}/######"
         args += ("--render-output", output, "--render-frame", str(image.frame))
 
@@ -258,7 +259,8 @@ async def _render(
     if request is None:
         if is_batch:
             raise OpenBlenderFailed("Its arguments need a Blender of its own.")
-        if not is_range:  # A range is skipped here; the image's last task then renders it.
+        # Only an open Blender renders parts of an image. Without one, the image's last task does.
+        if not is_range:
             await run.alone(argv)
         return
     arguments = [*begin, *before, *file, *_portable_arguments(request.setup)]
@@ -268,7 +270,7 @@ async def _render(
         await run.in_open_blender(
             argv,
             _command_line(program, [*arguments, *serve, *request.script_args]),
-            # An early Blender cannot get Cycles' options, as these are only read at the start.
+            # A Blender started ahead of its job is of no use: Cycles reads options only at start.
             [] if request.script_args else _without_file(program, [*begin, *before]),
             {
                 "file": blendfile,
@@ -303,7 +305,7 @@ async def _render(
         if is_batch or context.resident_blender.on_card > 1:
             raise
         await context.log(f"note: a new Blender renders this again, as an open one failed: {error}")
-        context.pass_order = None  # The raw passes may have caused the failure.
+        context.pass_order = None  # Retry without raw passes, which may have caused the failure.
         is_plain = isinstance(error, CannotStayOpen) and not is_range
         outdated = await _outdated_frames(patterns, context, is_open=not is_plain)
         plain = _command_line(program, [*opens, *REPORT_OPEN_FILE, *_portable_arguments(args)])
@@ -331,7 +333,7 @@ async def _remark_on_own_colours(context: CommandContext, *, is_at_risk: bool) -
 
 
 def _without_choices(setup: Sequence[str]) -> list[str]:
-    """Return arguments without the scene's name and the overrides: jobs of a set differ in them."""
+    """Return arguments without the scene and overrides, in which jobs submitted together differ."""
     pairs = pairwise(("", *setup))
     return [word for option, word in pairs if option not in _SCENE and not is_override_script(word)]
 
@@ -391,7 +393,7 @@ def _image_request(
 ) -> ImageRequest | None:
     """Return the request for a part of an image; None if the task renders ordinary frames.
 
-    Ranges with other overrides get another folder, so that they are never merged.
+    Parts that were rendered with other overrides go to another folder, so they are never combined.
     """
     if image is None:
         return None
@@ -506,8 +508,8 @@ async def _outdated_frames(
 ) -> list[str]:
     """Return the existing frames that Blender must not skip.
 
-    Only an open Blender in a shared folder can be told single frames. Other Blenders would skip
-    unfinished frames, or skip no frames at all, so unfinished frames are moved away for them.
+    Only an open Blender in a shared folder can be told which frames to render again. Any other one
+    skips all existing frames or none, so unfinished frames are moved out of its way instead.
     """
     names_unfinished, known = is_open and bool(context.staging_name), context.known_outputs
     if not names_unfinished:

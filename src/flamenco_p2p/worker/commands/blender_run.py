@@ -63,11 +63,14 @@ from flamenco_p2p.worker.frames_at_once import FrameCost
 _KILL_SIGNALS: Final = (signal.SIGTERM, getattr(signal, "SIGKILL", signal.SIGTERM))
 _FIRST_CRASH_STATUS: Final = 0xC0000000  # On Windows, exit statuses from here on mean a crash.
 REPORT_OPEN_FILE: Final = ("--python-expr", f"print({lines.FILE_IS_OPEN!r}, flush=True)")
-"""These arguments report the open file, or else its handlers' time would count as start-up."""
+"""These arguments make Blender print a line once its file is open.
+
+Without that line, the time of the file's handlers would count as start-up.
+"""
 _EARLIER_FRAME: Final = re.compile(lines.EARLIER_FRAME_BEGINS + r"(-?\d+)")
 _DENOISED: Final = re.compile(lines.DENOISED + r"(\d{1,8}\.\d+) s")
-# Progress is also logged, as phases without samples show nowhere else, and older managers only
-# see progress in the log.
+# Progress also goes to the task's log this often: phases without render samples show nowhere else,
+# and older managers only see progress in the log.
 _LOG_PROGRESS_EVERY_S: Final = 20.0
 
 
@@ -102,14 +105,15 @@ class BlenderRun:
         self._program = ""
         self._is_rendering = False
         self._needs_frames_before = self._has_earlier_frames = self._is_evaluating = False
-        # Blender is evaluating this earlier frame, if known.
+        # Blender is now evaluating this frame on its way to the requested one; None if unknown.
         self._earlier_frame: int | None = None
         self._times_preparation = False
         self._progress_logged_s = steady_s()
         self._reads = self._context.resident_blender.reads
         self._sources = FrameSources()
         self._staged = StagedFiles(self._context.staging_name, self._context.job_id)
-        self._asked: AskedFrames | None = None  # This is only set while an animation may be open.
+        # This is only set during a request that Blender may render as an animation without end.
+        self._asked: AskedFrames | None = None
         self._origins: Origins | None = None
         self._may_be_check = True
         self._result_paths: ResultPaths | None = None
@@ -185,7 +189,7 @@ class BlenderRun:
 
     @asynccontextmanager
     async def _letting_scene_go_after_failure(self) -> AsyncIterator[None]:
-        """Turn any failure with a kept scene into a retry without keeping it.
+        """After any failure while Cycles kept the scene between frames, retry without keeping it.
 
         A kept scene needs more memory, and a lack of memory shows in countless ways.
         """
@@ -211,7 +215,7 @@ class BlenderRun:
             try:
                 await self._check_result(status)
             except CommandFailed as error:
-                await resident.close()  # A later try needs a new Blender.
+                await resident.close()  # A retry must not use the Blender that has failed.
                 if status == NO_REQUESTS_STATUS:
                     raise CannotStayOpen.like(error) from error
                 if was_started and not error.has(*output_parser.LACKS_SOMETHING):
@@ -221,7 +225,7 @@ class BlenderRun:
         context.raw_passes = self._sources.take_raw_passes()
 
     async def _request_batch(self, setup: Setup, request: RenderRequest) -> None:
-        """Render a batch, whose frames count one by one. A failed batch is not retried."""
+        """Render a batch, reporting each frame as it ends. A failed batch is not retried."""
         try:
             _, status = await self._request(setup, request)
         except CommandFailed as error:
@@ -281,13 +285,13 @@ class BlenderRun:
             raise
 
     def _present_files(self) -> tuple[set[str], set[str]]:
-        """Return the run's frames, and all results in the task's own folder, if any. Blocks."""
+        """Return the existing files of the frames, and all in the task's output folder. Blocks."""
         folders = self._context.folders
         results = () if folders is None else frame_files.results_below(folders.outputs)
         return {*frame_files.matching_files(self._patterns)}, {*results}
 
     def _delete_results_besides(self, earlier: set[str]) -> None:
-        """Delete the run's results in the task's own folder, if it has one. Blocks."""
+        """Delete all results but the `earlier` ones in the task's own output folder. Blocks."""
         _, results = self._present_files()
         for path in results - earlier:
             Path(path).unlink(missing_ok=True)
@@ -336,11 +340,12 @@ class BlenderRun:
         return was_started, status
 
     def _with_all_cards(self, cost: FrameCost | None) -> FrameCost | None:
-        """Put the machine's number of cards into a cost, as a drawing Blender sees only its own."""
+        """Return the cost with the machine's number of cards, as EEVEE sees only its own card."""
         return cost._replace(cards=self._drawing_cards) if cost and cost.draws else cost
 
     async def _enter_safe_mode(self) -> None:
-        if self._keeps_scene:  # The job first gets another try without the kept scene.
+        # Before safe mode, the job gets another try in which Cycles does not keep the scene.
+        if self._keeps_scene:
             return
         self._context.programs.in_safe_mode.add(self._context.job_id)
         await self._context.log(
@@ -349,9 +354,9 @@ class BlenderRun:
         )
 
     def _check_key_pass(self) -> None:
-        """Raise `OpenBlenderFailed` if Blender has ended or hung while it made frame keys.
+        """Raise `OpenBlenderFailed` if Blender ended or hung while it looked for identical frames.
 
-        This machine then makes no more keys for this round of the job.
+        This machine then computes no more frame keys for the job, until the job is requeued.
         """
         if self._sources.is_making_keys and (order := self._context.hold_order):
             self._context.programs.without_keys.add(order.round)
@@ -426,7 +431,7 @@ class BlenderRun:
         await self._context.remark_on_backups(backups)
 
     async def _take_facts(self, line: str) -> bool:
-        """Take in a line about holds, checks, a kept scene or skipped-over frames.
+        """Parse a line about copied frames, failed checks, a kept scene or a fast-forward.
 
         Returns whether it was such a line. Raises `DecodeError`.
         """
@@ -538,14 +543,14 @@ class BlenderRun:
         await self._context.remark(remark)
 
     def _is_lost(self, path: str) -> bool:
-        """Return whether a saved file is in no folder from which it is delivered."""
+        """Return whether Blender saved a file outside the task's folders, unasked by the job."""
         folders, file = self._context.folders, PurePath(os.path.normpath(path))
         if folders is None or any(map(file.is_relative_to, (folders.outputs, folders.checkout))):
             return False
         return not self._saves_elsewhere(folders.outputs)
 
     def _saves_elsewhere(self, outputs: str) -> bool:
-        """Return whether the job itself names a folder that is not delivered."""
+        """Return whether the job's own output path lies outside the task's output folder."""
         return not all(PurePath(one).is_relative_to(escape(outputs)) for one in self._patterns)
 
     def _check_files(self) -> Notice | None:
@@ -596,7 +601,7 @@ class BlenderRun:
         await self._report_reads()
 
     async def _check_kept_frames(self) -> None:
-        """Compare the saved frames with an earlier version's, if the job has brought these.
+        """Compare the saved frames with the shot's earlier version, if the job includes its frames.
 
         A re-rendered frame is not compared, as the job's overrides may have changed meanwhile.
         """
@@ -609,7 +614,7 @@ class BlenderRun:
             await self._report_failed_check(failure_notice(()))
 
     async def _report_failed_check(self, remark: Notice) -> None:
-        """Report a failed check, after which the job renders all frames without shortcuts.
+        """Report that a reused picture has proved wrong; the job then renders all frames in full.
 
         All kinds of reuse are stopped, as each of them may rest on the others.
         """
@@ -618,7 +623,7 @@ class BlenderRun:
             self._context.holds += HoldReport(finding=HoldFinding.DIFFERS)
 
     async def _report_reads(self, of_frame: Sequence[str] = ()) -> None:
-        if self._reads.found:  # Most scenes read no files, and can skip the thread.
+        if self._reads.found:  # Most scenes read no files, which saves a call in a thread.
             folders = self._context.folders
             self._context.reads = await drives.wait(self._blendfile, self._reads.for_farm, folders)
         found = await self._remarks_on_reads()

@@ -79,11 +79,11 @@ class CommandFailed(Failed):
 
 
 class TaskSetup(Struct, frozen=True, kw_only=True):
-    """The programs, devices and orders of a task, from which each `CommandContext` is made."""
+    """A task's programs, devices and allowed shortcuts, from which a `CommandContext` is made."""
 
     programs: Programs
     slot: Slot
-    card: int | None  # This is the card that the slot had when the task began.
+    card: int | None  # The slot had the graphics card with this index when the task began.
     shared_card: SharedCard
     required_blender: BlenderRequirement | None  # None if the farm does not know the version.
     device_need: DeviceNeed
@@ -112,7 +112,7 @@ class CommandContext:
     from_scratch = False
     """Whether all existing frames of this task are outdated."""
     is_undivided = False
-    """Commands set this if the task has slices of an image that Blender cannot divide."""
+    """Commands set this if the task should render part of an image that Blender cannot split."""
     denoises_on_card = False
     """Commands set this if a Blender of this task has denoised on the graphics card."""
     draws = False
@@ -120,11 +120,14 @@ class CommandContext:
     reads: Sequence[Read] = ()
     """Commands set this to the files that scripts have looked for."""
     keys: Sequence[RecordedKey] = ()
-    """Commands set this to the known keys of the frames; in a batch, of the last finished frame."""
+    """Commands set this to the frames' keys, which are digests of all that makes each picture.
+
+    In a batch, this covers only the last finished frame.
+    """
     raw_passes = PassReport()
     """Commands set this to the frames' raw passes; in a batch, of the last finished frame."""
     kept_scene: SceneReport | None = None
-    """Commands set this if Cycles keeps the scene; in a batch, for the last finished frame."""
+    """Commands set this if Cycles keeps the scene between frames; in a batch, after each frame."""
     opened: Sequence[OpenedFile] = ()
     """Commands set this to the shared files from which the frames were made."""
     frame_finished: Callable[[Sequence[str]], None] | None = None
@@ -144,7 +147,7 @@ class CommandContext:
         self.hold_order, self.is_repeated = setup.hold_order, setup.is_repeated
         self.pass_order, self.file_provider = setup.pass_order, setup.file_provider
         self.scene_order = setup.scene_order
-        self.holds = HoldReport()  # Commands add their reports to this.
+        self.holds = HoldReport()  # Commands add what they learn about identical frames.
         self._has_backups = False
         self._staging_name = new_staging_name(setup.task_id)
         task = parse_task_id(setup.task_id)
@@ -187,7 +190,7 @@ class CommandContext:
         """
 
     async def show_range(self, path: str, shown: ShownRange) -> None:
-        """Add the picture of a rendered range to the preview of its image; then delete the file."""
+        """Add a rendered part of an image to that image's preview; then delete the part's file."""
 
     def skipped(self, path: str) -> None:
         """Report a file of the task that existed already and that a program left unchanged."""
@@ -267,7 +270,7 @@ def format_value(value: Any) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, int | float):
-        # 24.0 is `24`, 1e-05 is `0.00001`.
+        # For example, 24.0 becomes `24`, and 1e-05 becomes `0.00001`.
         return str(int(value)) if value == int(value) else format(Decimal(repr(value)), "f")
     if isinstance(value, Mapping):
         items = (f"{key}:{format_value(value[key])}" for key in sorted(value))
@@ -343,7 +346,7 @@ async def log_command_line(argv: Sequence[str], context: CommandContext) -> None
 
 
 async def start_arguments(argv: Sequence[str], context: CommandContext) -> Sequence[str]:
-    """Return the arguments that start `argv` with the rights and the memory score of tasks."""
+    """Return `argv` wrapped to run with a task's limited rights and its out-of-memory score."""
     begin = () if context.folders is None else context.folders.programs_begin
     return await with_task_rights(argv, begin, context.oom_score_adjust)
 
@@ -416,7 +419,7 @@ def best_blender(
 
 
 def _requirement_of_file(blendfile: str) -> BlenderRequirement | None:
-    """Return the Blender that the file needs, as Flamenco's add-on and scripts do not send it."""
+    """Read from a .blend which Blender it needs; jobs of Flamenco's add-on or scripts omit that."""
     try:
         version = read_blender_version(Path(blendfile)) if blendfile else None
     except (OSError, ValueError):

@@ -140,7 +140,7 @@ class _Video:
             await drives.wait(self._pattern, _write_list, names, frames, folder)
             header = await drives.wait(self._pattern, _start_of, frames[0])
             args = ffmpeg_arguments.add_colour_conversion(args, header)
-            # Without a rate before the input, FFmpeg would drop or repeat frames.
+            # Without a frame rate (`-r`) before the input, FFmpeg would drop or repeat frames.
             argv = [
                 exe, *self._own_args, *self._before, "-r", str(self._rate),
                 "-f", "concat", "-safe", "0", "-i", str(names), *(["-i", sound] if sound else []),
@@ -350,7 +350,7 @@ def _delete_partial_video(path: str, before: tuple[int, ...]) -> None:
 
 
 def _write_list(path: Path, frames: Sequence[Frame], folder: Path) -> None:
-    """Write a list for FFmpeg's concat format. Inside quotes, only the quote is special."""
+    """Write the list of the frames' files in FFmpeg's concat format."""
     lines = ["ffconcat version 1.0\n"]
     for place, frame in enumerate(frames, start=1):
         file = Path(frame.path).absolute()
@@ -455,7 +455,7 @@ def _select_rendered(found: Iterable[Path], rendered: Sequence[tuple[str, str]])
     by_stem: dict[str, str] = {}
     for path in sorted(found, key=_preference):
         by_stem.setdefault(path.stem, str(path))
-        # With File Extensions off, a dot is part of the name.
+        # With Blender's option File Extensions off, text after a dot is part of the frame's name.
         if path.suffix.lower() not in _PICTURES:
             by_stem.setdefault(path.name, str(path))
     frames: dict[int, str] = {}

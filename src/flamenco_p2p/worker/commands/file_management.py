@@ -192,7 +192,7 @@ def _copy_with_times(source: str, target: str) -> str:
 
 def _remove(path: Path) -> None:
     if path.is_dir() and not path.is_symlink():
-        # The folder needs no mark of the program, as the job's command has asked for its move.
+        # The farm has not made this folder, but may delete it: the job has asked to move it.
         delete_tree(path, ignore_errors=True, has_other_record=True)
     elif os.path.lexists(path):
         delete_file(path)

@@ -55,7 +55,7 @@ def cannot_write(video: str | Path, error: OSError) -> CommandFailed:
 
 
 def copy_final_video(made: str, planned: str) -> None:
-    """Copy a video to its planned path, with the view and extension that it has. Blocks."""
+    """Copy a video to its planned path, keeping its stereo suffix and extension. Blocks."""
     target = Path(planned)
     target.parent.mkdir(parents=True, exist_ok=True)
     name = target.stem + Path(made).name.removeprefix(FINAL_STEM)
@@ -63,7 +63,7 @@ def copy_final_video(made: str, planned: str) -> None:
 
 
 def states_of(frames: Iterable[str], folder: Path) -> dict[str, str]:
-    """Map the paths of frames, relative to `folder`, to their present states. Blocks."""
+    """Map the paths of frames, relative to `folder`, to their sizes and times of change. Blocks."""
     states = {}
     for frame in drives.each(frames):
         with suppress(ValueError):  # A frame on another drive has no relative path.

@@ -36,7 +36,7 @@ def invalid_share(frame: Path) -> float:
 
 
 def _read(path: str) -> float:
-    """Return the share of invalid values in the finished picture."""
+    """Return the share of NaN values in an OpenEXR file's final picture, ignoring other passes."""
     import numpy as np
     import OpenEXR
 

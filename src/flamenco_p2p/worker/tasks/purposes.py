@@ -50,7 +50,8 @@ LAST_FRAME_S: Final = 1.0
 # The limit is in characters. A report contains the remarks four times, and must fit into a request.
 _MAX_REMARK_CHARS: Final = 16 * 1024
 
-# At least this overhead is added to each compared frame, so very short frames promise less gain.
+# A speed comparison adds at least this overhead to each frame's time, so that it does not overstate
+# the gain for very short frames.
 _BETWEEN_FRAMES_S: Final = 0.03
 
 
@@ -192,7 +193,7 @@ class Batch(Purpose, CommandContext):
         self._present.paths = [task_files.real_names(path) for path in paths]
         self._present.holds, self.holds = self.holds, HoldReport()
         self._present.kept_scene, self.kept_scene = self.kept_scene, None
-        # Only the newest list of the job's holds is reported, so earlier frames drop theirs.
+        # Only the newest list of the job's identical frames is reported; older lists are dropped.
         for frame in self._finished if self._present.holds.found else ():
             frame.holds = frame.holds.without_frames()
         self._present.keys, self._present.raw_passes = self.keys, self.raw_passes
@@ -205,7 +206,7 @@ class Batch(Purpose, CommandContext):
     # --- Methods that the command calls.
 
     async def log(self, line: str) -> None:
-        # After the last frame, no task's log is open.
+        # Lines that come after the batch's last frame belong to no task, and are dropped.
         if len(self._finished) <= len(self._task.batch):
             await self._reports.log(task_files.real_names(line))
 
@@ -259,7 +260,7 @@ class Comparison(Purpose, CommandContext):
     def __init__(self, run: TaskRun, before: int, frame: int) -> None:
         Purpose.__init__(self, run)
         CommandContext.__init__(self, run.setup, TaskStopwatch())
-        self.measured = lambda _: None  # These frames must not count in the job's measurements.
+        self.measured = lambda _: None  # A comparison's frames must not count in the job's times.
         self._frames = before, frame
         self._setting = SETTINGS.get(run.task.compared_setting, PERSISTENT_DATA)
         self._frames_s: list[float] = []
@@ -305,7 +306,8 @@ class Comparison(Purpose, CommandContext):
                 return f"Nothing was compared. {error}", None
             finally:
                 await self.resident_blender.close()
-        # The first two frames were both prepared in full. Taking the shorter one is more cautious.
+        # The first two frames were both prepared from scratch, so either gives the usual time. The
+        # shorter one is taken, so as not to overstate the gain.
         between_s = max(_BETWEEN_FRAMES_S, self.stopwatch.between_frames_s)
         usual_s, kept_s = min(self._frames_s[:2]) + between_s, self._frames_s[2] + between_s
         same = "is the same, and " * self._setting.keeps_pixels
@@ -326,7 +328,7 @@ class Comparison(Purpose, CommandContext):
         args[places[0]] = frames
         usual = {"name": "blender-render", "parameters": commands[0].parameters | {"args": args}}
         (command,) = apply_overrides([usual], {self._setting.override: True} if is_on else {})
-        # Earlier tasks may have left files.
+        # Empty the output folder first, as earlier tasks may have left files in it.
         await asyncio.to_thread(_delete_files, self.folders.outputs)
         await run_command("blender-render", command["parameters"], self)
         return await asyncio.to_thread(_files, self.folders.outputs)
@@ -351,7 +353,6 @@ def _delete_files(folder: str) -> None:
 
 
 def _copies(paths: set[Path], folder: Path) -> list[tuple[Path, Path]]:
-    """Copy files into a folder; return pairs of original and copy."""
     return [
         (path, Path(shutil.copyfile(path, folder / f"{at}{path.suffix}")))
         for at, path in enumerate(paths)

@@ -241,7 +241,8 @@ class TaskReports:
         if frame.is_evaluating is not UNSET:
             activity = "Evaluating earlier frames" if frame.is_evaluating else "Rendering a frame"
         body: dict[str, object] = {"activity": activity, "frame": frame}
-        if self._steps_sent:  # Repeat the steps, as a split farm may have changed its manager.
+        # Repeat the number of completed steps: after a split of the farm, the manager may be new.
+        if self._steps_sent:
             body["steps_completed"] = self._steps_sent
         await self._send_or_drop(self._update(body, final=False))
 
@@ -364,7 +365,10 @@ class Outbox:
         self._running: set[asyncio.Task[Any]] = set()
         self._waiting = 0  # This counts the reports on disk.
         self.waiting_since_s = 0.0
-        """The Unix time since which reports wait; 0 if since an earlier start, `inf` if none do."""
+        """The Unix time since which reports have waited on disk.
+
+        It is 0 if they are left from before this program started, and `inf` if none are waiting.
+        """
         # These are the id of the first report on disk, and the number of its server errors.
         self._tried, self._faults = 0, 0
         self._has_waiting = asyncio.Event()
@@ -406,7 +410,10 @@ class Outbox:
         await self._empty.wait()
 
     async def begin_run(self, run: str) -> tuple[frozenset[str], int]:
-        """Return the files that a run had finished before a crash, and how often it has begun."""
+        """Record that an attempt at a task begins, perhaps again after a crash.
+
+        Returns the files that it had finished before, and how often it has begun.
+        """
         try:
             files, times = await self._store.begin_run(run)
         except sqlite3.Error as error:
@@ -444,7 +451,7 @@ class Outbox:
         try:
             outcome = await self._try(update, again=False)
         except asyncio.CancelledError:
-            # This program is ending, so keep the report for its next run.
+            # This program is ending, so store the report to be sent after its next start.
             if kept_id is None:
                 await self._keep(update, may_have_arrived=True)
             raise

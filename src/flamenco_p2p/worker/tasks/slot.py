@@ -111,11 +111,11 @@ class TaskStopwatch:
             self._seconds[phase] += max(0.0, steady_s() - max(began_s, self._assigned_s))
 
     def begin_opening(self, phase: Literal["starting", "reopening"]) -> None:
-        """Note that Blender begins to open the file; its first frame ends that at the latest."""
+        """Note that Blender begins to open the file, which lasts until its first frame at most."""
         self._opening, self._opened_s = (phase, steady_s()), math.inf
 
     def end_opening(self) -> None:
-        """Note that Blender begins the frame. Its own clock would leave out the file's scripts."""
+        """Note that the file is open. Blender's own frame time would omit the file's scripts."""
         self._opened_s = steady_s()
 
     def continue_opening(self) -> None:

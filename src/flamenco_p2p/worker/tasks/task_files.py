@@ -199,7 +199,7 @@ def with_artists_paths(notice: Notice, folders: TaskFolders | None) -> Notice:
 
 def _artists_paths(sentence: str, folders: TaskFolders) -> str:
     start = folders.checkout + os.sep
-    # The message is made more precise, since the file may well exist on the artist's machine.
+    # Say where the file is missing, since it may well exist on the artist's machine.
     lacking = "No such file or directory"
     sentence = sentence.replace(
         f"{lacking}: '{start}", f"{lacking} among the job's files: '{start}"
@@ -292,7 +292,10 @@ class PreviewUploader:
         self._has_offered.set()
 
     async def show_range(self, task: str, path: Path, shown: previews.ShownRange) -> None:
-        """Upload the picture of a part of an image at once, as none may be skipped; delete it."""
+        """Upload the preview of a rendered part of an image, and delete its file.
+
+        It is not queued like the previews of frames, because the farm needs every part.
+        """
         try:
             jpeg = await asyncio.to_thread(_read_range, path, shown)
         except Exception as error:  # A failed preview must not fail the rendered range.
@@ -318,7 +321,7 @@ class PreviewUploader:
                     thumbnails, large = await drives.run(some[0].path, _read_pictures, some)
                 except drives.NotAnswering:
                     continue
-                # Blender saves a frame's passes first, so the frame's thumbnail replaces theirs.
+                # Blender saves a frame after its passes, so the frame's own thumbnail wins.
                 self._thumbnails |= {(one.task, int(one.digits)): one for one in thumbnails}
                 for key in [*self._thumbnails][:-_MAX_WAITING]:
                     del self._thumbnails[key]

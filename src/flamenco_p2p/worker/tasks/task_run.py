@@ -126,7 +126,7 @@ class Purpose:
             reads=commands.reads,
             keys=commands.keys,
             raw_passes=commands.raw_passes,
-            # Skipped frames were made by another Blender, from files that are unknown here.
+            # Frames skipped as existing were made by another Blender, from files unknown here.
             opened=() if commands.skipped_frames else commands.opened,
             preparation=run.stopwatch.preparation,
             costs=None if run.was_suspended else commands.costs,
@@ -218,7 +218,8 @@ class TaskRun:
             log.info("task %s is no longer this worker's", self.task.uuid)
         except* (task_files.FilesUnavailable, _Returned) as errors:
             returned = errors.exceptions[0]
-        # This is not inside `except*`, where Debian 12's Python wraps a cancellation in a group.
+        # Report outside the `except*` block, in which Debian 12's Python would wrap a cancellation
+        # in an exception group.
         if returned is not None and self.stage is Stage.CONFIRMED:
             cause = returned.cause if isinstance(returned, task_files.FilesUnavailable) else None
             with suppress(TaskReassigned):
@@ -366,7 +367,7 @@ class ReservedRun(TaskRun):
         self.began_s = steady_s()
 
     async def _begin(self) -> None:
-        """Begin without reporting a start, which the farm knows from just assigning the task."""
+        """Begin without reporting a start: the farm has just assigned the task, and so knows."""
         if self.may_report.is_set() and not self.has_begun.is_set():
             await self.commands.recall_outputs()
             self.has_begun.set()
@@ -398,7 +399,7 @@ class TaskCommands(CommandContext):
     async def recall_outputs(self) -> None:
         """Take over the files that this attempt saved before a crash."""
         self.known_outputs, self.times_begun = await self._outbox.begin_run(self._run_id)
-        # Files that this run saved again before a crash are not stale, though the farm thinks so.
+        # The farm lists files as stale that this attempt may have saved anew before a crash.
         self.stale_outputs = frozenset(self._task.stale_outputs) - self.known_outputs
         self.outputs = dict.fromkeys([*sorted(self.known_outputs), *self.outputs])
 
@@ -446,7 +447,7 @@ class TaskCommands(CommandContext):
         renders = any(one.name == "blender-render" for one in self._task.commands)
         if not renders or not why.has(*LACKS_SOMETHING):
             return needs
-        # The job allows only one Blender version, so the farm must learn that it is unfit here.
+        # The job allows only one Blender version, so tell the farm that this machine's is unfit.
         return structs.replace(needs or NO_DEVICE_NEED, unfit=(format_version(required.version),))
 
     # --- Methods that the commands call.

@@ -73,9 +73,9 @@ class TaskRunner:
         self._runs: dict[TaskRun, asyncio.Task[bool]] = {}
         self._present: TaskRun | None = None  # The present task stays here after it has ended.
         self._more_slots: dict[int, Slot] = {}
-        # Each of these fetches tasks for one slot.
+        # Each of these asyncio tasks fetches and runs tasks for the further slot with that number.
         self._filling: dict[int, asyncio.Task[None]] = {}
-        # This is the present task's id while more tasks are wanted.
+        # This is the present task's id while further slots should fetch tasks to run beside it.
         self._beside_of: str | None = None
         self._spare: asyncio.Task[None] | None = None
 
@@ -150,7 +150,8 @@ class TaskRunner:
         if self.frames_at_once.watches_card or self._jobs_kept_on_card():
             self._watches_card.set()
         if run.slot is self.slot:
-            # After the reserved frames, Blender would have to go back for the rest of the batch.
+            # If a batch has ended early, give up the reserved task. Otherwise Blender would render
+            # its later frames first, and then have to jump back for the rest of the batch.
             if run.purpose.has_left_frames:
                 self.drop_reserved()
             if reserved := self._reserved():
@@ -226,7 +227,8 @@ class TaskRunner:
                 self._post(state_machine.ProgramsEnded(task.uuid))
         else:
             log.info("task %s (%s)", task.name, task.uuid)
-            # If the same attempt now has other commands, its frames so far must not be reported.
+            # If the farm assigns the reserved attempt with other commands, the frames rendered for
+            # the reservation must not be reported.
             self.drop_reserved(keeps_results=not reserved or reserved.task.attempt != task.attempt)
             self._present = run = self._new_run(TaskRun, task, self.slot)
             self._track(run, self._group.create_task(self._run_in_first_slot(run)))
@@ -276,7 +278,7 @@ class TaskRunner:
         finally:
             renewing.cancel()  # Otherwise a worker that stops would wait for the renewal.
         if run.stage is not Stage.CONFIRMED:
-            # The worker then asks again.
+            # The reserved task was never assigned, so let the worker ask for a next task again.
             self._post(state_machine.NothingReserved(before.task.uuid))
         return reported
 
@@ -370,7 +372,6 @@ class TaskRunner:
         await self._close_more_slots()
 
     async def _close_more_slots(self) -> None:
-        """Close the Blenders that no task uses."""
         for slot in list(self._more_slots.values()):
             await slot.resident_blender.close()
 
@@ -378,7 +379,7 @@ class TaskRunner:
 def _series_of(task: AssignedTask) -> str:
     """Return a name that tasks with comparable frame times share.
 
-    That is the job, except that its quick probes for a deadline form series of their own.
+    That is the job, except that quick test frames for meeting a deadline get names of their own.
     """
     return f"{task.job} {[one.parameters.get(PROBE_PARAMETER) for one in task.commands[:1]]}"
 
