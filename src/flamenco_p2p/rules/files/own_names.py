@@ -95,7 +95,7 @@ DATA_FOLDER: Final = Names(
 
 CACHE_FOLDER: Final = Names(
     _Row("", rf"(digests|fetched)\.db{_SIDE}|fetched\.lock"),
-    _Row("blenders|devices", r"[0-9a-f]{32}"),
+    _Row("blenders|devices", r"[0-9a-f]{32}(\.drawing)?"),
     *_JOB_SOURCES,
     _Row("python(/[^/]+)*", r"[^/]+\.pyc"),  # The macOS app keeps its bytecode here.
 )
