@@ -27,6 +27,13 @@ async def delivering(farm, member):
     await until(lambda: not drive_threads())
 
 
+def size_of(path):
+    try:
+        return path.stat().st_size
+    except OSError:
+        return None
+
+
 @pytest.fixture
 def stuck_copy(monkeypatch):
     """The next copy of a result hangs just before its rename, and succeeds once it is released."""
@@ -128,5 +135,6 @@ async def test_a_file_that_the_artist_changes_during_a_hang_is_kept(farm, trio, 
         await until(stuck_copy.is_stuck.is_set)
         await asyncio.to_thread((anna.frames / "one.png").write_bytes, b"retouched")
         stuck_copy.release.set()
-        await until(lambda: all((anna.frames / one).exists() for one in ("one.png.old", "one.png")))
+        # The name of the backup is first taken by an empty file, so its existence proves nothing.
+        await until(lambda: size_of(anna.frames / "one.png") == len(b"second"))
     assert anna.output_files() == {"one.png": b"second", "one.png.old": b"retouched"}
