@@ -133,8 +133,8 @@ class Field:
         return "NULL" if default is None else repr(default)
 
 
-# Like `dataclasses.field`, the functions below return a `Field`, while type checkers see the type
-# of the field's values.
+# Like `dataclasses.field`, the functions and methods below return a `Field`, while type checkers
+# see the type of the field's values.
 
 
 @dataclass(frozen=True, eq=False)

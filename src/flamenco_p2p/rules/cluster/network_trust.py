@@ -2,8 +2,9 @@
 
 A network id tells networks with the same addresses apart: it consists of the router's hardware
 address and the network's prefix. A VPN's id has this machine's own address in it. A private cable
-without a router is a direct link, and always trusted. Any other network is *ambiguous*: a café may
-look the same, so it is trusted only while a member or a person confirms it.
+without a router is a direct link, and always trusted. An IPv6 prefix is unique by itself. Any other
+network is *ambiguous*: a café may look the same, so it is trusted only while a member or a person
+confirms it.
 """
 
 from __future__ import annotations
