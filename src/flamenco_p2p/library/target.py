@@ -78,7 +78,7 @@ class NodeNotRunning(Refused):
     def __init__(self, data_dir: Path) -> None:
         super().__init__(
             f"The node with the data folder {data_dir} is not running.",
-            remedy="Start flamenco-p2p with the same --data-dir, or use another node: "
+            remedy="Start it in that data folder with `flamenco-p2p`, or use another node: "
             "--manager URL.",
         )
 

@@ -73,7 +73,7 @@ def test_a_failed_start_shows_a_dialog_and_hints_name_a_program_outside_the_path
 
     run("--open", "--data-dir", f"{os.devnull}/data")
     eventually(lambda: shown.exists() and "cannot be used" in shown.read_text())
-    assert f"`{program}`" in run("--data-dir", str(tmp_path / "data"), "jobs")
+    assert f"`{program} --data-dir ~/data`" in run("--data-dir", str(tmp_path / "data"), "jobs")
 
 
 def test_only_people_without_a_terminal_get_a_dialog() -> None:
