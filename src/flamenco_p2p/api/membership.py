@@ -93,6 +93,7 @@ def render_cluster(request: web.Request) -> wire.Cluster:
         refused=view.refused,
         notes=(*offers, *view.notes, *problems, *awaited),
         absences=(*view.absences, *awaited),
+        refusals=view.refusals,
         unreachable=why_unreachable(farm.config.host),
         disconnected=farm.missing_nodes.why_disconnected(),
         unplugging=_unplugging(request),

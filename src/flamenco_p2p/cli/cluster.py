@@ -58,7 +58,8 @@ def nodes() -> None:
     ]
     columns = ("node", "role", "address", "seen", "behind", "version", "why")
     print_table(columns, rows, "The farm has no nodes.")
-    print_lines(*cluster.notes)
+    for note in cluster.notes:
+        print_line(note, is_for_other_machine=note in cluster.refusals)
 
 
 def role_label(node: ClusterNode, cluster: Cluster) -> str:

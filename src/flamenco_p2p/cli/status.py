@@ -119,7 +119,9 @@ def status() -> None:
         print_line(" ".join((f"{summary.label(job)}:", *offer)))
     for folder in farm.folders:
         print_lines(f"{folder.folder}:", *(f"  {one}" for one in summary.folder_lines(folder)))
-    print_lines(*map(summary.trouble_line, farm.failing_workers), *status_lines(farm.cluster))
+    print_lines(*map(summary.trouble_line, farm.failing_workers))
+    for line in status_lines(farm.cluster):
+        print_line(line, is_for_other_machine=line in farm.cluster.refusals)
     if has_unit_of_root():
         print_line(f"{RUNS_AS_ROOT} {GIVE_OWN_USER}")
 

@@ -119,6 +119,7 @@ class Cluster(Struct, frozen=True, kw_only=True):
     `locked`: only admitted machines and links may use the farm. `removed`: this machine, from it.
     `failing_channels`: the notes about "chat" and "mail". `hanging_drives`: those about drives.
     `absences`: those that only follow from machines being away, and need no attention.
+    `refusals`: the notes that say why a farm refuses this machine, and what to do in that farm.
     `refused`: members of an open farm that call from a network which is not allowed.
     `has_provider`: the farm asks for machines when tasks wait. `paused`: no job gets machines.
     `obstacle`: a firewall, a missing permission or a network that is not trusted; null for callers
@@ -142,6 +143,7 @@ class Cluster(Struct, frozen=True, kw_only=True):
     refused: tuple[RefusedMember, ...] = ()
     notes: tuple[str, ...] = ()
     absences: tuple[str, ...] = ()
+    refusals: tuple[str, ...] = ()
     hanging_drives: tuple[str, ...] = ()
     unreachable: str = ""
     disconnected: str = ""

@@ -89,6 +89,8 @@ def test_a_machine_on_another_network_says_how_it_can_join(
     (line,) = (line for line in far.log_tail().splitlines() if line.startswith("  farm "))
     assert "add 10.78.0.0/24 to “Allowed networks”" in line
     assert "flamenco-p2p settings callers" in line
+    assert "flamenco-p2p settings callers" in far.run("status")
+    assert not re.search(r"--data-dir \S+ settings callers", far.log_tail())
     assert "10.78.0.2 is not on an allowed network" in far.get("/api/p2p/v1/cluster")["notes"][0]
     first.run("settings", "callers", "10.78.0.0/24")
     advice = studio.wait(

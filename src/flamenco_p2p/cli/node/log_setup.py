@@ -115,4 +115,7 @@ class _Terminal(logging.StreamHandler):  # type: ignore[type-arg]
 
     def format(self, record: logging.LogRecord) -> str:
         text = super().format(record)
-        return with_command(text if self._everything else text.partition("\n")[0])
+        return with_command(
+            text if self._everything else text.partition("\n")[0],
+            is_for_other_machine=getattr(record, "is_for_other_machine", False),
+        )

@@ -463,8 +463,9 @@ async def _introduce(config: Config, node: RunningNode) -> None:
         print_line(f"  farm             none yet. {why}", is_for_other_machine=True)
         await node.cluster.wait_for_manager(None)
     host = "" if config.temporary else config.host  # nobody joins a temporary node
-    line = farm_line(node.cluster.view(), node.cluster.other_nodes(), config.join, host)
-    print_line(f"  farm             {line}")
+    view = node.cluster.view()
+    line = farm_line(view, node.cluster.other_nodes(), config.join, host)
+    print_line(f"  farm             {line}", is_for_other_machine=bool(view.refusals))
     if (first := for_first_networks(node.cluster.view().first_networks)) is not None:
         print_line(f"  trust            {first.details} {first.remedy}")
     if node.worker is None:

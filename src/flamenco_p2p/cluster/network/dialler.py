@@ -168,7 +168,8 @@ class Dialler:
             self._refusals.pop(at, None)
             return
         if at not in self._refusals:
-            log.warning("The farm at %s refuses this machine: %s", at.host, why)
+            extra = {"is_for_other_machine": True}
+            log.warning("The farm at %s refuses this machine: %s", at.host, why, extra=extra)
         self._refusals[at] = f"The farm at {at.host} refuses this machine: {why}"
         # A node that refuses this machine is running, so it must not count as unreachable.
         target.failures = min(target.failures, UNREACHABLE_AFTER_FAILURES - 1)

@@ -26,6 +26,7 @@ PNG = {"Content-Type": "image/png"}
 # read richer job types.
 STATUSES_ELSEWHERE = {"taskOutputProduced": {429}, "shamanFileStore": {507}}
 FIELDS_ELSEWHERE = {
+    "Error": {"is_for_other_machine"},
     "Job": {"delete_requested_at"},
     "FarmStatusReport": {"undelivered_jobs"},
     "JobDeletionInfo": {"undelivered"},
