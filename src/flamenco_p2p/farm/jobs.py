@@ -11,7 +11,7 @@ from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.checks import CheckPlan
 from flamenco_p2p.farm.completion import Completion, OpenedFile
 from flamenco_p2p.farm.deadlines import DeadlineOutlook
-from flamenco_p2p.farm.devices import NO_DEVICE_NEED, OPTIX_DENOISER, DeviceNeed
+from flamenco_p2p.farm.devices import DENOISER, NO_DEVICE_NEED, OPTIX_DENOISER, DeviceNeed
 from flamenco_p2p.farm.files import Checkout
 from flamenco_p2p.farm.holds import HoldFinding
 from flamenco_p2p.farm.ids import AttemptId, JobId, TagId, TaskKey, WorkerId
@@ -79,12 +79,17 @@ def _avoid_cycles_on_cards(overrides: Overrides) -> bool:
     return not is_cycles or _last_of(overrides, "device", "cycles.device") == "CPU"
 
 
-def _avoid_optix_denoiser(overrides: Overrides) -> bool:
-    return (
-        overridden_engine(overrides) not in ("", "CYCLES")
-        or _last_of(overrides, "cycles.denoiser") not in ("", "OPTIX")
-        or _last_of(overrides, "cycles.use_denoising") in ("FALSE", "0")
-    )
+def overridden_denoiser(overrides: Overrides) -> str:
+    return _last_of(overrides, "cycles.denoiser")
+
+
+def _instead_of_optix(overrides: Overrides) -> tuple[str, ...]:
+    """Return the denoiser that a scene with the OptiX denoiser needs under overrides, if any."""
+    is_cycles = overridden_engine(overrides) in ("", "CYCLES")
+    if not is_cycles or _last_of(overrides, "cycles.use_denoising") in ("FALSE", "0"):
+        return ()
+    is_optix = overridden_denoiser(overrides) in ("", "OPTIX")
+    return (OPTIX_DENOISER if is_optix else DENOISER,)
 
 
 def _last_of(overrides: Mapping[str, object], *names: str) -> str:
@@ -213,9 +218,9 @@ class JobSpec(Struct, frozen=True, kw_only=True):
         need = self.device
         if need.gpu and _avoid_cycles_on_cards(self.overrides):
             need = structs.replace(need, cpu_allowed=True)
-        if OPTIX_DENOISER in need.features and _avoid_optix_denoiser(self.overrides):
-            others = tuple(one for one in need.features if one != OPTIX_DENOISER)
-            need = structs.replace(need, features=others)
+        if OPTIX_DENOISER in need.features:
+            features = {*need.features} - {OPTIX_DENOISER} | {*_instead_of_optix(self.overrides)}
+            need = structs.replace(need, features=tuple(sorted(features)))
         if need.draws_on_card and overridden_engine(self.overrides) == "CYCLES":
             need = structs.replace(need, draws_on_card=False)
         return need

@@ -366,6 +366,7 @@ class Manager:
             Check(self.pause_tasks.check),
             Check(lambda _: self.fair_queue.check()),
             Check(lambda _: self._one_blender.allow_processors()),
+            Check(lambda _: self.repairs.replace_missing_denoisers()),
             Check(lambda _: self._one_blender.check()),
             Check(self.deadlines.check),
             Check(lambda _: self.machine_waker.check(clock.steady_s()), every_s=5),

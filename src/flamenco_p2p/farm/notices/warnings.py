@@ -157,8 +157,8 @@ FORMER_ENGINE = _lasts("engine", "former-engine", "EEVEE replaces a former rende
     "Without it, Blender renders it with EEVEE.",
     "If it should look different, choose another engine in Blender.")
 OPTIX_DENOISER = _informs("denoiser", "optix-denoiser", "The OptiX denoiser needs NVIDIA cards",
-    "The scene “{scene}” is set to the OptiX denoiser, so only machines with a card from NVIDIA "
-    "render it.",
+    "The scene “{scene}” is set to the OptiX denoiser, which only machines with a card from "
+    "NVIDIA can run.",
     "OpenImageDenoise needs no such card. Choose it in Render Properties > Sampling > Render > "
     "Denoise, or submit with `--override cycles.denoiser=OPENIMAGEDENOISE`.")
 UNBAKED = _lasts("unbaked", "unbaked", "A simulation is not baked",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Set
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
@@ -13,7 +14,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm import job_reports as reports
 from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.completion import Read
-from flamenco_p2p.farm.errors import Conflict
+from flamenco_p2p.farm.devices import OPTIX_DENOISER
+from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import DismissFailure
 from flamenco_p2p.farm.jobs import Attempt, FrameProgress, Job, Task
@@ -53,6 +55,7 @@ from flamenco_p2p.rules.jobs.job_summary import RUNS_SCRIPT, was_stopped
 from flamenco_p2p.rules.jobs.job_views import JobFacts, job_view
 from flamenco_p2p.rules.jobs.one_blender import other_choice, version_remark
 from flamenco_p2p.rules.jobs.repairs import overrides_of, repair_of_failure
+from flamenco_p2p.rules.jobs.scheduling import can_render, is_schedulable
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.waiting_facts import FarmContext, JobWork, WakeTime
 from flamenco_p2p.rules.queue.deadlines import late_remark
@@ -406,6 +409,27 @@ class Repairs(ManagerPart):
         if job.status is not JobStatus.FAILED:
             raise Conflict("The job has not failed.", remedy="Look at the job again.")
         await self._proposer.propose(DismissFailure(job=job_id), request=request)
+
+    async def replace_missing_denoisers(self) -> None:
+        """Give single images OpenImageDenoise instead of OptiX, if no machine has OptiX.
+
+        Blender alone does the same. An animation waits for a person instead, as its frames must
+        match those of other jobs. If a machine has OptiX, even one that is off, an image waits too.
+        """
+        kind, workers = reports.RepairKind.OTHER_DENOISER, self._live_state.workers.values()
+        images = [
+            job
+            for job in self._live_state.jobs.values()
+            if job.spec.type == IMAGE_JOB_TYPE
+            and OPTIX_DENOISER in job.spec.overridden_device.features
+            and is_schedulable(job)
+            and not any(can_render(job, one) for one in workers)
+        ]
+        for job, summary in self._live_state.with_summaries(images):
+            if summary.repair is not None and summary.repair.kind is kind:
+                # If the job cannot get the override now, it keeps offering the repair to people.
+                with suppress(Refused):
+                    await self.carry_out(job.id, kind, clock.fresh_request_id())
 
     async def carry_out(self, job_id: JobId, kind: reports.RepairKind, request: RequestId) -> None:
         """Carry out a repair. Raises `Unknown`, and `Conflict` if the job does not offer it."""

@@ -19,7 +19,13 @@ from flamenco_p2p.farm.devices import (
     Drawing,
     RenderDevices,
 )
-from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, JobSpec, overridden_engine
+from flamenco_p2p.farm.jobs import (
+    BlenderNeed,
+    ChosenBlender,
+    JobSpec,
+    overridden_denoiser,
+    overridden_engine,
+)
 from flamenco_p2p.farm.workers import InstalledBlender, Worker
 
 BEST_BLENDER: Final = ("blender", "blender.exe")
@@ -98,7 +104,9 @@ def _need_with_overrides(spec: JobSpec) -> DeviceNeed:
     need = spec.device_of_frames
     if not spec.overrides:
         return need
-    features = tuple(one for one in need.features if one not in OVERRIDABLE)
+    # A Blender without the denoiser that an override names could not apply that override.
+    uncertain = {*OVERRIDABLE} - {overridden_denoiser(spec.overrides)}
+    features = tuple(one for one in need.features if one not in uncertain)
     return structs.replace(need, features=features)
 
 

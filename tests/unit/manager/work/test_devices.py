@@ -7,6 +7,7 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.devices import (
+    DENOISER,
     OPTIX_DENOISER,
     DeviceNeed,
     Drawing,
@@ -21,6 +22,7 @@ from flamenco_p2p.farm.levels import LAST_WRITE_WINS
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender
 from flamenco_p2p.manager.jobs import control
+from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 
@@ -321,9 +323,29 @@ async def test_one_click_replaces_the_optix_denoiser_on_a_farm_without_optix(
 ) -> None:
     job = await farm.job(Task(), device=DeviceNeed(features=(OPTIX_DENOISER,)))
     plain = await machine(farm, "plain", NO_CARD)
+    debian = await machine(farm, "debian", RenderDevices(missing_features=(DENOISER,)))
     await farm.manager.repairs.carry_out(job, RepairKind.OTHER_DENOISER, clock.fresh_request_id())
+    assert await farm.gets(debian) is None
     given = await farm.manager.dispatch.long_poll(plain)
-    assert (given.device.features, given.overrides) == ((), {"cycles.denoiser": "OPENIMAGEDENOISE"})
+    assert given.overrides == {"cycles.denoiser": "OPENIMAGEDENOISE"}
+    assert given.device.features == (DENOISER,), "the worker must choose a Blender that has it"
+
+
+@pytest.mark.parametrize(
+    ("job_type", "has_optix_when_on", "is_replaced"),
+    [(IMAGE_JOB_TYPE, False, True), (IMAGE_JOB_TYPE, True, False), ("animation", False, False)],
+)
+async def test_only_an_image_on_a_farm_without_optix_gets_the_other_denoiser_unasked(
+    farm: SmallFarm, job_type: str, has_optix_when_on: bool, is_replaced: bool
+) -> None:
+    job = await farm.job(Task(), type=job_type, device=DeviceNeed(features=(OPTIX_DENOISER,)))
+    await machine(farm, "plain", NO_CARD)
+    absent = await machine(farm, "absent", SMALL if has_optix_when_on else NO_CARD)
+    await farm.manager.worker_sessions.sign_off(absent, clock.fresh_request_id())
+    assert await repair_of(farm, job) is RepairKind.OTHER_DENOISER
+    await farm.manager.housekeeping.run_once(clock.now_ms())
+    overrides = (await farm.shown(job)).spec.overrides
+    assert overrides == ({"cycles.denoiser": "OPENIMAGEDENOISE"} if is_replaced else {})
 
 
 DRAWN_ON_CARD = DeviceNeed(eevee=True, draws_on_card=True)
