@@ -65,7 +65,9 @@ class Costs:
     @property
     def waiting_share(self) -> float:
         """The part of a frame in which Cycles prepares or saves, and its device waits."""
-        return max(0.0, 1 - self.sampling_s / self.frame_s) if self.sampling_s else 0.0
+        if not (self.sampling_s and self.frame_s):  # A frame that was not saved has no `frame_s`.
+            return 0.0
+        return max(0.0, 1 - self.sampling_s / self.frame_s)
 
     @property
     def interruption_s(self) -> float:
