@@ -495,7 +495,7 @@ def farm_line(
     if others:
         return f"“{view.farm}”, whose other machines cannot be reached"
     if join:
-        return f"“{view.farm}”, alone: no node answers at {', '.join(join)}, so it keeps trying"
+        return f"“{view.farm}”, alone until a node answers at {', '.join(join)}"
     if why := why_unreachable(host):
         return f"“{view.farm}”, alone. {why}"
     return f"“{view.farm}”, alone until other machines start flamenco-p2p"

@@ -35,7 +35,7 @@ def test_a_node_that_others_cannot_reach_names_the_setting() -> None:
         (structs.replace(ALONE, manager=ANNA.id), [ANNA], (), "“anna” manages it"),
         (ALONE, [OFF], (), "whose other machines cannot be reached"),
         (ALONE, [], (), "alone until other machines start"),
-        (ALONE, [], ("anna:8081",), "no node answers at anna:8081"),
+        (ALONE, [], ("anna:8081",), "alone until a node answers at anna:8081"),
         (structs.replace(ALONE, strangers=(OTHER,)), [], ("x",), "flamenco-p2p accept abababab"),
     ],
 )
