@@ -8,15 +8,13 @@ lines that no test runs. Paths and other options are passed to pytest, after the
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import sys
 import time
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from tempfile import TemporaryFile
 
-from tests.tools.lanes import blenders, newest_python, table
+from tests.tools.lanes import blenders, newest_python, side_by_side, table
 from tests.tools.lanes.results import collecting_results, summary
 from tests.tools.lanes.running import (
     ROOT,
@@ -37,10 +35,13 @@ LINTERS = (
     ("python", "-m", "tests.tools.linters"),
     ("pre-commit", "validate-config", ".pre-commit-config.yaml"),
 )
-OWN_OTHERS = tuple(name for name in table.PACKAGES if name != "quick")
-OTHERS = (*OWN_OTHERS, *blenders.PARTS, newest_python.NAME, "windows")
-NAMES = {name: (name,) for name in ("quick", *OTHERS)}
-NAMES |= {"blenders": blenders.PARTS, "others": OTHERS}
+LONGEST_FIRST = (
+    "farm", "windows", "network", "quick", "5.3", "5.2", "program", "render", "container", "page",
+    "4.5", "addon", "newest",
+)  # fmt: skip
+"""The order in which lanes begin, so that the last ones end together."""
+NAMES = {name: (name,) for name in LONGEST_FIRST}
+NAMES |= {"blenders": blenders.PARTS, "others": tuple(one for one in NAMES if one != "quick")}
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -71,49 +72,43 @@ def run_with_coverage(arguments: Sequence[str]) -> int:
 
 def run_lanes(names: Sequence[str], options: Sequence[str]) -> int:
     """Run lanes, also after one has failed, and sum them up; return 0 if all succeed."""
-    began_s, failed = time.monotonic(), False
-    with collecting_results() as results, in_memory() as variables:
-        if own := [name for name in table.PACKAGES if name in names]:
-            failed |= run_side_by_side(own, options, variables)
-        if parts := [name for name in blenders.PARTS if name in names]:
-            failed |= blenders.run(parts, [*in_parallel(), *options], variables)
-        if newest_python.NAME in names:
-            failed |= newest_python.run([*in_parallel(), *options], variables)
-        if "windows" in names:
-            windows = [sys.executable, "-m", "tests.integration.windows"]
-            failed |= bool(subprocess.call(windows, cwd=ROOT))
+    began_s, lanes = time.monotonic(), [one for one in LONGEST_FIRST if one in names]
+    # All are installed now, as apt cannot run twice at a time.
+    install_missing({k: v for lane in lanes for k, v in packages_of(lane).items()})
+    with collecting_results() as results:
+        failed = side_by_side.run(lanes, options) if lanes[1:] else run_lane(lanes[0], options)
     for one in results:
         if one.outcome in ("failed", "error"):
             print(f"FAILED {one.test}: {one.message[-500:]}")  # noqa: T201 -- this is a command
     counts = summary(results)
     verdict = "; a check or test has FAILED, see above" if failed else ""
-    print(f"{', '.join(names)}: {counts}, {time.monotonic() - began_s:.0f} s{verdict}")  # noqa: T201 -- this is a command
+    print(f"{', '.join(lanes)}: {counts}, {time.monotonic() - began_s:.0f} s{verdict}")  # noqa: T201 -- this is a command
     return int(failed)
 
 
-def run_side_by_side(
-    names: Sequence[str], options: Sequence[str], variables: Mapping[str, str]
-) -> bool:
-    """Run lanes of this environment with their checks; return whether something has failed."""
-    install_missing({k: v for name in names for k, v in table.PACKAGES[name].items()})
-    checks = (CHECKS if "quick" in names else ()) + (LINTERS if "page" in names else ())
-    together = [name for name in names if name != "network"]
-    failed = False
-    with TemporaryFile() as output, ThreadPoolExecutor() as executor:
-        running = [executor.submit(run_checks, checks)]
-        if "network" in names:
-            # Apart from the others: without root they start again inside namespaces. They mostly
-            # wait, so three files run at a time. Their output is shown after that of the others.
-            network = (*in_parallel(3), "tests/integration/network")
-            running.append(executor.submit(run_pytest, [*network, *options], {}, output))
-        if together:
-            selection = ("-m", " or ".join(together))
-            failed |= bool(run_pytest([*in_parallel(), *selection, *options], variables))
-        failed |= any([one.result() for one in running])  # noqa: C419 -- wait for all
-        output.seek(0)
-        shutil.copyfileobj(output, sys.stdout.buffer)
-        sys.stdout.flush()
-    return failed
+def packages_of(lane: str) -> Mapping[str, str]:
+    """Return the Debian package of each program that a lane needs."""
+    if lane in blenders.PARTS:
+        return table.FOR_BLENDERS
+    if lane == newest_python.NAME:
+        return table.PACKAGES["render"]
+    return table.FOR_WINDOWS if lane == "windows" else table.PACKAGES[lane]
+
+
+def run_lane(lane: str, options: Sequence[str]) -> bool:
+    """Run one lane with its checks; return whether something has failed."""
+    if lane == "windows":
+        return bool(subprocess.call([sys.executable, "-m", "tests.integration.windows"], cwd=ROOT))
+    if lane == "network":  # by this path, they start again inside namespaces if they lack root
+        return bool(run_pytest([*in_parallel(3), "tests/integration/network", *options], {}))
+    arguments = [*in_parallel(), *options]
+    with in_memory() as variables, ThreadPoolExecutor(1) as executor:
+        if lane in blenders.PARTS:
+            return blenders.run(lane, arguments, variables)
+        if lane == newest_python.NAME:
+            return newest_python.run(arguments, variables)
+        checks = executor.submit(run_checks, {"quick": CHECKS, "page": LINTERS}.get(lane, ()))
+        return bool(run_pytest(["-m", lane, *arguments], variables)) | checks.result()
 
 
 if __name__ == "__main__":

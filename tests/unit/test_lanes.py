@@ -12,7 +12,7 @@ from downloads import conda_forge, retries
 from tests.__main__ import NAMES
 from tests.support.versions import numbers
 from tests.tools import linters
-from tests.tools.lanes import table, wheels
+from tests.tools.lanes import blenders, newest_python, side_by_side, table, wheels
 from tests.tools.lanes.running import ROOT
 
 TESTS = ROOT / "tests"
@@ -77,6 +77,20 @@ def test_pytest_without_arguments_says_that_it_runs_only_the_quick_lane():
 def test_ci_runs_the_readmes_command_and_then_all_other_lanes():
     second = re.findall(r"```sh\n(.*)\n```", text("README.md"))[1]
     assert f"\n{second} &&\n    .venv/bin/python -m tests others\n" in text(".ci/run")
+
+
+def test_the_others_are_all_lanes_but_the_quick_one():
+    lanes = [*table.PACKAGES, *blenders.PARTS, newest_python.NAME, "windows"]
+    assert sorted(("quick", *NAMES["others"])) == sorted(lanes)
+
+
+@pytest.mark.parametrize("failing", ["", "first", "last"])
+def test_each_lane_is_shown_and_any_failure_counts(failing, monkeypatch, tmp_path, capsys):
+    lane = f"import sys; print('ran', sys.argv[1]); sys.exit(sys.argv[1] == {failing!r})"
+    (tmp_path / "tests.py").write_text(lane)
+    monkeypatch.setattr(side_by_side, "ROOT", tmp_path)
+    assert side_by_side.run(["first", "second", "last"], ()) == bool(failing)
+    assert sorted(capsys.readouterr().out.splitlines()) == ["ran first", "ran last", "ran second"]
 
 
 def test_contributing_names_each_lane():

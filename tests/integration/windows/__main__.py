@@ -22,19 +22,12 @@ from downloads.program import build_wheel
 from tests.integration.network.lab.namespaces import leave_the_machines_network
 from tests.integration.windows import checks, wine
 from tests.tools.lanes.running import in_parallel, install_missing, run_checks, run_pytest
+from tests.tools.lanes.table import FOR_WINDOWS
 
-PACKAGES = {
-    "wine": "wine",
-    "wineserver": "wine64",
-    "makensis": "nsis",
-    "ip": "iproute2",
-    "ld": "binutils",
-    "osslsigncode": "osslsigncode",
-}
 CHECKS = [("mypy", "--no-error-summary", "--platform=darwin", "--cache-dir=.mypy_cache/darwin")]
 NO_WINE = (
     "The Windows lane has not run. It needs Linux on an Intel or AMD processor, and the packages "
-    f"{', '.join(PACKAGES.values())}."
+    f"{', '.join(FOR_WINDOWS.values())}."
 )
 
 
@@ -66,8 +59,8 @@ def has_wine() -> bool:
     """Install the programs that the lane needs; return whether they are there."""
     if (sys.platform, platform.machine()) != ("linux", "x86_64"):
         return False
-    install_missing(PACKAGES)
-    return all(map(shutil.which, PACKAGES))
+    install_missing(FOR_WINDOWS)
+    return all(map(shutil.which, FOR_WINDOWS))
 
 
 def run_on_windows(command: Sequence[str], output: IO[bytes]) -> int:

@@ -8,8 +8,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from downloads import conda_forge, tools
-from tests.tools.lanes import table
-from tests.tools.lanes.running import ROOT, install_missing, run_pytest
+from tests.tools.lanes.running import ROOT, run_pytest
 
 NAME = "newest"
 VERSION = "3.15"
@@ -23,7 +22,6 @@ TESTS = (
 
 def run(arguments: Sequence[str], variables: Mapping[str, str]) -> bool:
     """Install the checkout for that Python, and run some tests; return whether one has failed."""
-    install_missing(table.PACKAGES["render"])
     python = FOLDER / "environment" / "bin" / "python"
     if not python.exists():
         tools.run("uv", "venv", "--python", _base_python(), str(python.parents[1]))

@@ -14,7 +14,6 @@ from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import IO
 
 from downloads.debian import install
 from flamenco_p2p.worker.programs import LIBRARIES_DEBIAN
@@ -70,17 +69,11 @@ def run_check(before: Sequence[str], check: Sequence[str]) -> int:
 
 
 def run_pytest(
-    arguments: Sequence[str],
-    variables: Mapping[str, str],
-    output: IO[bytes] | None = None,
-    python: str = sys.executable,
+    arguments: Sequence[str], variables: Mapping[str, str], python: str = sys.executable
 ) -> int:
-    """Run tests with output on the screen or in `output`; return 0 if all succeed."""
-    command = [python, "-m", "pytest", *report_option()]
-    return subprocess.run(
-        [*command, *arguments], cwd=ROOT, env={**os.environ, **variables}, check=False,
-        stdout=output, stderr=subprocess.STDOUT if output else None,
-    ).returncode  # fmt: skip
+    """Run tests; return 0 if all succeed."""
+    command = [python, "-m", "pytest", *report_option(), *arguments]
+    return subprocess.call(command, cwd=ROOT, env={**os.environ, **variables})
 
 
 def install_missing(packages: Mapping[str, str]) -> None:

@@ -30,6 +30,11 @@ PACKAGES = {
     },
 }  # fmt: skip
 """For the lanes of this Python: the Debian package of each program that their tests start."""
+FOR_BLENDERS = {"readelf": "binutils", "nft": "nftables", **PACKAGES["addon"]}
+FOR_WINDOWS = {
+    "wine": "wine", "wineserver": "wine64", "makensis": "nsis", "ld": "binutils",
+    "osslsigncode": "osslsigncode", **_OWN_NETWORK,
+}  # fmt: skip
 
 LANES = (*PACKAGES, "blenders", "wheel", "program", "windows")
 """Each is also a mark. `blenders` has the parts `wheel` and `program`."""

@@ -24,7 +24,7 @@ def prepare(series: str, folder: Path) -> Path:
     python = environment / "bin" / "python"
     if not mark.exists():
         shutil.rmtree(environment, ignore_errors=True)
-        base = folder / f"python{PYTHONS[version]}"
+        base = folder / f"python-for-{series}"  # its own, as two lanes may install at a time
         conda_forge.install([f"python={PYTHONS[version]}"], base)
         run("uv", "venv", "--python", str(base / "bin" / "python"), str(environment))
         (constraints := environment / "constraints.txt").write_text(pins, "utf-8")

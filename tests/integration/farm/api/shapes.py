@@ -105,7 +105,7 @@ CLUSTER: Shape = {
     "locked": bool, "disconnected": str, "paused": bool, "removed": bool, "failing_channels": dict,
     "absences": [str], "unplugging": {"text": str, "is_warning": bool, "line": str},
     "refused": [], "hanging_drives": [], "obstacle": {None}, "addon_is_gone": {False},
-    "first_network": {None},
+    "first_network": {None}, "refusals": [],
 }  # fmt: skip
 EVENT_JOB: Shape = {
     "id": UUID, "name": str, "updated": INSTANT, "status": JOB_STATUSES, "type": str,

@@ -1,0 +1,40 @@
+"""Runs several lanes at a time, so that one has the processor while another one waits.
+
+Each lane has phases that leave cores idle: its downloads, tests that wait, and its last tests.
+"""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from tempfile import TemporaryFile
+
+from tests.tools.lanes.running import ROOT, in_parallel
+
+AT_ONCE = 2 if sys.platform == "linux" else 1  # only Linux gives each a network of its own
+PROCESSES = 3
+"""Of each lane. More would waste time, as each running node needs some even while it waits."""
+
+
+def run(lanes: Sequence[str], options: Sequence[str]) -> bool:
+    """Begin the lanes in this order, and show each when it ends; return whether one has failed."""
+    executor, failed = ThreadPoolExecutor(AT_ONCE), False
+    try:
+        for ended in as_completed([executor.submit(_run_lane, one, options) for one in lanes]):
+            status, output = ended.result()
+            failed |= bool(status)
+            sys.stdout.buffer.write(output)
+            sys.stdout.flush()
+    finally:
+        executor.shutdown(cancel_futures=True)  # after Ctrl+C, no further lane begins
+    return failed
+
+
+def _run_lane(lane: str, options: Sequence[str]) -> tuple[int, bytes]:
+    command = [sys.executable, "-m", "tests", lane, *in_parallel(PROCESSES), *options]
+    with TemporaryFile() as output:  # a program that is left behind would keep a pipe open
+        status = subprocess.call(command, cwd=ROOT, stdout=output, stderr=subprocess.STDOUT)
+        output.seek(0)
+        return status, output.read()
