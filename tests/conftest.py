@@ -103,14 +103,14 @@ def pytest_collection() -> None:
 
 @pytest.fixture(scope="session", autouse=True)
 def _forked_children() -> None:
-    """Let the children of the compiler and of scans start at once."""
+    """Let the children for the compiler, scans and inventories start at once."""
     forked_children.start_server()
     forked_children.fork_children()
 
 
 @pytest.fixture
 def new_children(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Start those children as usual."""
+    """Start the children for the compiler and scans as usual."""
     monkeypatch.delenv(forked_children.SERVER, raising=False)
 
 

@@ -1,6 +1,6 @@
-"""The children of the compiler and of a scan as forks, in this process and in forked nodes.
+"""The children for the compiler, scans and inventories as forks, here and in forked nodes.
 
-`tests.support.forks` names the differences. Tests of the children's starts and limits use the
+`tests.support.forks` names the differences. Tests of the starts and limits of the first two use the
 fixture `new_children`.
 """
 
@@ -18,13 +18,16 @@ from contextlib import suppress
 from importlib import import_module
 from typing import Any, Final
 
-from tests.support.forks import ROOT, Fork, python_server
+from flamenco_p2p.submit import inventories
+from tests.support.forks import CLIENT, ROOT, Fork, python_server
 from tests.support.forks.serving import serve_python
 
 SERVER: Final = "TESTS_FORKED_CHILDREN"
 """The variable with the server's address. Without it, no child is forked."""
 COMPILER: Final = "flamenco_p2p.compiler.script_runner"
 SCAN: Final = "flamenco_p2p.submit.blend.scan_child"
+INVENTORY: Final = "flamenco_p2p.submit.blend.inventory_child"
+_NEW_INVENTORY_CHILD: Final = inventories._COMMAND
 
 
 def start_server() -> None:
@@ -33,8 +36,11 @@ def start_server() -> None:
         os.environ[SERVER] = python_server(__name__)
 
 
-def fork_children(modules: Sequence[str] = (COMPILER, SCAN)) -> None:
-    """Let `asyncio` fork these children, and no others."""
+def fork_children(modules: Sequence[str] = (COMPILER, SCAN, INVENTORY)) -> None:
+    """Fork these children from now on, and no others."""
+    inventories._COMMAND = _NEW_INVENTORY_CHILD
+    if INVENTORY in modules and SERVER in os.environ:  # commands start this child without `asyncio`
+        inventories._COMMAND = sys.executable, "-IS", str(CLIENT), os.environ[SERVER], INVENTORY
     known = {(sys.executable, "-m", module) for module in modules}
 
     async def start(*argv: str, **options: Any) -> Process:
@@ -75,10 +81,10 @@ class _Transport(BaseSubprocessTransport):
 
 
 def _prepare() -> None:
-    """Import both, and read a scene: forks then know the structures of the installed Blender."""
+    """Import all, and read a scene: forks then know the structures of the installed Blender."""
     from flamenco_p2p.submit.blend.data_blocks import Blend
 
-    for module in (COMPILER, SCAN):
+    for module in (COMPILER, SCAN, INVENTORY):
         import_module(module)
     with Blend(ROOT / "examples" / "orrery.blend"):
         tempfile.tempdir = None  # each scan has its own

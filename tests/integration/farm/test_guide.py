@@ -26,7 +26,7 @@ from tests.integration.farm.test_autostart import home  # noqa: F401 -- a fixtur
 pytestmark = [
     pytest.mark.blender,
     pytest.mark.linux,
-    pytest.mark.usefixtures("forked_blender", "home"),
+    pytest.mark.usefixtures("forked_blender", "forked_nodes", "home"),
 ]
 
 SCENES = """

@@ -90,6 +90,7 @@ def test_five_clicks_lead_from_get_to_a_machine_that_renders_without_blenders_wi
 
 
 @pytest.mark.blender
+@pytest.mark.timeout(6 * LONG_S)
 def test_two_machines_render_together_are_updated_and_leave_only_frames_and_scenes(
     make_studio: Callable[..., Studio], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -140,7 +141,7 @@ def test_two_machines_render_together_are_updated_and_leave_only_frames_and_scen
         machines = carl.get(UPDATE)["machines"]
         return [(one["version"], one["state"]) for one in machines] == [("9.0.0", "current")] * 3
 
-    studio.wait(are_updated, "all are updated", LONG_S)
+    studio.wait(are_updated, "all are updated", 2 * LONG_S)  # one machine after the other
 
     desktops[bert][0].run("~/.local/bin/flamenco-p2p stop")
     in_blender(bert, "start")  # as after a reboot, with an add-on that is older by now

@@ -25,10 +25,12 @@ USER = "Jörg 渲染"
 PYTHON = r"C:\Python311\python.exe"
 LIMIT_S = 240.0
 
+# The three drivers would poll for joysticks and USB devices all the time.
+_UNUSED = "mscoree,mshtml,winemenubuilder.exe,winedbg.exe,winebus.sys,winehid.sys,wineusb.sys"
 _VARIABLES = {
     "WINEARCH": "win64", "WINEDEBUG": "-all", "LC_ALL": "C.UTF-8", "USER": USER,
     # Microsoft's own C runtime, which lies beside Python, as Wine's forgives more.
-    "WINEDLLOVERRIDES": "mscoree,mshtml,winemenubuilder.exe,winedbg.exe=d;ucrtbase=n,b",
+    "WINEDLLOVERRIDES": f"{_UNUSED}=d;ucrtbase=n,b",
 }  # fmt: skip
 _ADDR_NO_RANDOMIZE = 0x40000
 _NOISE = re.compile(rb"wine: Read access denied for device .*\n")

@@ -34,10 +34,9 @@ import pytest
 
 from flamenco_p2p.worker import programs
 from tests.support.forked_nodes import EMBEDDED_SCRIPT
-from tests.support.forks import lasting_folder, start_server
+from tests.support.forks import CLIENT, lasting_folder, start_server
 
 HERE: Final = Path(__file__).parent
-CLIENT: Final = HERE / "client.py"
 OPTIONS: Final = ("-b", "-y", "--factory-startup")
 READING: Final = ("-b", "--factory-startup", "--disable-autoexec")  # of a submission
 MOST_ARGUMENTS: Final = 1000

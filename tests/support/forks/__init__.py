@@ -24,6 +24,8 @@ from pathlib import Path
 from typing import Any, Final
 
 ROOT: Final = Path(__file__).parents[3]
+CLIENT: Final = Path(__file__).with_name("client.py")
+"""A script that stands for a fork, for callers that start a program by themselves."""
 _FOLDER: Final = "TESTS_FORK_SERVERS"
 
 servers: Final[dict[int, subprocess.Popen[bytes]]] = {}

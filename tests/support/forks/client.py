@@ -1,6 +1,6 @@
-"""Stands for a forked Blender: gives it arguments and streams, and ends as it does.
+"""Stands for a fork: gives it arguments and streams, and ends as it does.
 
-Arguments: the server's socket, then Blender's arguments. It imports only what is built into Python,
+Arguments: the server's socket, then those of the fork. It imports only what is built into Python,
 as `json` and `socket` would double the time of its start.
 """
 
