@@ -116,8 +116,12 @@ def _install_windows() -> None:
 
 
 @contextmanager
-def new_windows(folder: Path) -> Iterator[Windows]:
-    """Start a Windows that nobody has used; end all of its programs afterwards."""
+def new_windows(folder: Path, *, lists_drives: bool = True) -> Iterator[Windows]:
+    """Start a Windows that nobody has used; end all of its programs afterwards.
+
+    Without `lists_drives`, it lacks Wine's mount manager, which triples the time of each `stat`.
+    All paths still work, but no drive is listed, and each has the serial number 0.
+    """
     system = TOOLS / "prefix" / "drive_c" / "windows"
     shutil.copytree(
         TOOLS / "prefix", folder, symlinks=True,
@@ -126,6 +130,8 @@ def new_windows(folder: Path) -> Iterator[Windows]:
     (folder / "drive_c" / system.name).symlink_to(system)
     (folder / "drive_c" / "Python311").symlink_to(TOOLS / "python")
     machine = Windows(folder)
+    if not lists_drives:
+        machine.variables["WINEDLLOVERRIDES"] += ";mountmgr.sys=d"
     machine.control("wineserver", "--persistent")
     try:
         machine.control("wine", "wineboot")  # else the services keep a program's pipe open

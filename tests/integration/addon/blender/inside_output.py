@@ -1,6 +1,7 @@
 """Tests of where frames are saved that run inside Blender; see `inside`."""
 
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 import bpy
@@ -170,5 +171,11 @@ def test_frames_of_others_are_replaced_only_if_the_artist_agrees():
     frame.write_text("painted")
     assert f"1 frame in {folder} would be replaced" in refused()
     submit(replace=True, paused=False)
-    until(lambda: frame.read_bytes().startswith(b"\x89PNG"), within_s=240)
+
+    def is_replaced():
+        with suppress(FileNotFoundError):  # the earlier file is moved away before the new one comes
+            return frame.read_bytes().startswith(b"\x89PNG")
+        return False
+
+    until(is_replaced, within_s=240)
     assert not [*frame.parent.glob("*(farm)*")]

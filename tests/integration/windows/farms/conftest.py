@@ -31,8 +31,15 @@ def shot(tmp_path_factory: pytest.TempPathFactory) -> Shot:
 
 
 @pytest.fixture(scope="module")
-def windows(nothing_left_behind, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Windows]:
-    with new_windows(tmp_path_factory.mktemp("wine") / "windows") as windows:
+def lists_drives() -> bool:
+    """Installers handle thousands of files, all on one drive. `test_wheel` has several drives."""
+    return False
+
+
+@pytest.fixture(scope="module")
+def windows(nothing_left_behind, lists_drives: bool, tmp_path_factory) -> Iterator[Windows]:
+    folder = tmp_path_factory.mktemp("wine") / "windows"
+    with new_windows(folder, lists_drives=lists_drives) as windows:
         yield windows
 
 

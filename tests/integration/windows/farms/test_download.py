@@ -53,7 +53,7 @@ def test_each_download_passes_the_check_before_a_release_whatever_another_python
     blender = launcher(f"{PYTHON} -E", END_AT_ONCE + source)
     blender_mirror.release(tmp_path / "mirror", "windows-x64", "blender.exe", blender)
     with (
-        new_windows(tmp_path / "wine") as windows,
+        new_windows(tmp_path / "wine", lists_drives=False) as windows,
         blender_mirror.served(tmp_path / "mirror") as url,
     ):
         windows.file("C:/click.py").write_text("raise SystemExit('of another program')")

@@ -38,6 +38,11 @@ pytestmark = pytest.mark.in_order  # the last test locks the farm
 
 
 @pytest.fixture(scope="module")
+def lists_drives() -> bool:
+    return True
+
+
+@pytest.fixture(scope="module")
 def installed(windows, wheel: Path, shot) -> Iterator[Machine]:
     venv = ("-m", "venv", "--system-site-packages", "--without-pip", rf"{HOME}\.flamenco-p2p")
     run(windows.start, PYTHON, *venv)
