@@ -23,7 +23,7 @@ TOOLS = Path(sys.prefix) / "windows"
 """What `prepare` installs. Tests only read it."""
 USER = "Jörg 渲染"
 PYTHON = r"C:\Python311\python.exe"
-LIMIT_S = 240.0
+LIMIT_S = 480.0  # against hanging; beside another lane, Wine may take minutes for one command
 
 # The three drivers would poll for joysticks and USB devices all the time.
 _UNUSED = "mscoree,mshtml,winemenubuilder.exe,winedbg.exe,winebus.sys,winehid.sys,wineusb.sys"

@@ -22,7 +22,7 @@ from tests.trials.software.installations import install
 INSTALLED = rf"{HOME}\AppData\Local\Programs\flamenco-p2p"
 
 # An installer handles thousands of files, which takes Wine minutes on a busy machine.
-run_installer = partial(run, limit_s=3 * LIMIT_S)
+run_installer = partial(run, limit_s=2 * LIMIT_S)
 
 
 @pytest.fixture(scope="module")

@@ -19,7 +19,7 @@ from PIL import Image, ImageChops
 from flamenco_p2p.system.node_search import read_address
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests import NO_POWER
-from tests.integration.farm.api.requests import eventually
+from tests.integration.farm.api import requests
 from tests.integration.farm.removal import wait_for_report
 from tests.integration.windows.wine import LIMIT_S, USER, Program, Windows
 
@@ -76,6 +76,11 @@ bpy.ops.wm.save_as_mainfile(filepath=f"{folder}/shots/held.blend")
 """
 
 
+def eventually(condition: Callable[[], object]) -> None:
+    """Wait until a condition is true, for as long as Wine may need."""
+    requests.eventually(condition, LIMIT_S)
+
+
 class Shot:
     """A project with a texture and sound, and the frames of Blender alone on Linux."""
 
@@ -127,7 +132,7 @@ class Machine:
         """Start the node, and wait until it is in a farm."""
         output = io.BytesIO()
         node = self.node = self._start(*options, output=output)
-        eventually(lambda: b"Submit a" in output.getvalue() or node.poll() is not None, LIMIT_S)
+        eventually(lambda: b"Submit a" in output.getvalue() or node.poll() is not None)
         assert node.poll() is None, output.getvalue().decode()
 
     def stop(self) -> None:

@@ -16,14 +16,13 @@ from flamenco_p2p import __version__
 from flamenco_p2p.distribution.archives import addon_name, write_addon_with_node
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests import NO_POWER
-from tests.integration.farm.api.requests import eventually
 from tests.integration.windows.farms.built_downloads import (
     INSTALLED,
     built,
     linux_program,
     run_installer,
 )
-from tests.integration.windows.farms.machines import HOME, on_windows, run
+from tests.integration.windows.farms.machines import HOME, eventually, on_windows, run
 from tests.integration.windows.wine import (
     LIMIT_S,
     PYTHON,
@@ -39,7 +38,7 @@ __all__ = ["built", "linux_program"]  # fixtures
 # After installing an extension, the embedded Blender may crash while Wine unloads its libraries.
 END_AT_ONCE = "import os, _winapi; os._exit = lambda code: _winapi.TerminateProcess(-1, code)\n"
 
-pytestmark = [pytest.mark.timeout(8 * LIMIT_S), pytest.mark.in_order]
+pytestmark = [pytest.mark.timeout(4 * LIMIT_S), pytest.mark.in_order]
 
 
 def test_each_download_passes_the_check_before_a_release_whatever_another_python_has_set(
@@ -59,7 +58,7 @@ def test_each_download_passes_the_check_before_a_release_whatever_another_python
         windows.file("C:/click.py").write_text("raise SystemExit('of another program')")
         windows.variables |= NO_POWER | dict.fromkeys(("PYTHONPATH", "PYTHONHOME"), "C:\\")
         check = ("-E", "-m", "downloads.check", f"--dist={on_drive_z(dist)}", f"--mirror={url}")
-        run(partial(windows.start, PYTHON, cwd=ROOT), *check, limit_s=6 * LIMIT_S)
+        run(partial(windows.start, PYTHON, cwd=ROOT), *check, limit_s=3 * LIMIT_S)
         assert not windows.file(INSTALLED).exists()
     assert not [reason for reason in obstacles(dist, __version__) if "windows" in reason]
 
@@ -74,7 +73,7 @@ def test_a_program_in_the_users_folder_deletes_itself_from_its_page(windows, bui
     assert report["problem"] == ""
     assert [rf"{own}\program" in remark for remark in report["remarks"]] == [True]
     assert pc.node.wait(LIMIT_S) == 0
-    eventually(lambda: not windows.file(own).exists(), LIMIT_S)
+    eventually(lambda: not windows.file(own).exists())
     eventually(lambda: not [*windows.file(rf"{HOME}\Temp").glob("flamenco-p2p-*.cmd")])
 
 
@@ -94,7 +93,7 @@ def test_peoples_files_outlast_install_start_update_leave_and_removal(
     pc.start("--no-worker")
     strangers.fill(pc.data_dir, DATA_FOLDERS)
     linux.start("--name", "box", "--no-worker", "--join", pc.url.removeprefix("http://"))
-    eventually(lambda: linux.get("/api/p2p/v1/update")["offer"], LIMIT_S)
+    eventually(lambda: linux.get("/api/p2p/v1/update")["offer"])
     linux.run("settings", "update_trial", "2s")
     linux.run("update", "--wait")
     assert "9.0.0" in pc.run("--version")
@@ -102,7 +101,7 @@ def test_peoples_files_outlast_install_start_update_leave_and_removal(
     pc.run("uninstall", "--yes", "--lose-results")
     pc.node.wait(LIMIT_S)
 
-    eventually(lambda: not strangers.others_in(place.parent) + strangers.others_in(disk), LIMIT_S)
+    eventually(lambda: not strangers.others_in(place.parent) + strangers.others_in(disk))
     assert strangers.lost() == []
 
 

@@ -14,14 +14,20 @@ from downloads.windows import launcher
 from flamenco_p2p import __version__
 from flamenco_p2p.distribution.archives import write_addon_with_node
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
-from tests.integration.farm.api.requests import eventually
 from tests.integration.windows.farms.built_downloads import (
     INSTALLED,
     built,
     linux_program,
     run_installer,
 )
-from tests.integration.windows.farms.machines import HOME, Machine, on_windows, processes, run
+from tests.integration.windows.farms.machines import (
+    HOME,
+    Machine,
+    eventually,
+    on_windows,
+    processes,
+    run,
+)
 from tests.integration.windows.wine import (
     LIMIT_S,
     PYTHON,
@@ -54,7 +60,7 @@ bpy.ops.wm.read_userpref()
 runpy.run_path({on_drive_z(ROOT / "tests/integration/addon/blender/with_its_node.py")!r})
 """
 
-pytestmark = [pytest.mark.timeout(8 * LIMIT_S), pytest.mark.in_order]
+pytestmark = [pytest.mark.timeout(4 * LIMIT_S), pytest.mark.in_order]
 
 
 @pytest.fixture(scope="module")
@@ -93,7 +99,7 @@ def wait_for_pages(windows, count: int) -> list[str]:
         return [*filter(None, map(Path.read_text, windows.file("C:/pages").iterdir()))]
 
     try:
-        eventually(lambda: len(opened()) >= count, LIMIT_S)
+        eventually(lambda: len(opened()) >= count)
     except AssertionError as error:  # a click prints nothing; a dialog's text is an argument
         running = (" ".join(one.info["cmdline"]).strip() for one in processes(windows, ".exe"))
         error.add_note("\n".join((*running, on_windows(windows).log()[-3000:])))
@@ -193,7 +199,7 @@ def test_uninstall_leaves_nothing_of_a_running_node(pc, windows) -> None:
     assert "when you log in" in pc.run("autostart", "on")
     places = [pc.data_dir, *map(windows.file, (INSTALLED, COMMAND, MENU_ENTRY))]
     pc.run("uninstall", "--yes")
-    eventually(lambda: not any(map(Path.exists, places)), LIMIT_S)
+    eventually(lambda: not any(map(Path.exists, places)))
     key = r"HKCU\Software\Microsoft\Windows\CurrentVersion"
     assert "flamenco" not in run(windows.start, "reg", "query", key, "/s")
 
@@ -222,7 +228,7 @@ def test_the_addon_starts_a_node_that_needs_neither_it_nor_blenders_process(
         assert answer.read() == built[".zip"].read_bytes()
 
     linux.start("--name", "box", "--no-worker", "--join", pc.url.removeprefix("http://"))
-    eventually(lambda: linux.get("/api/p2p/v1/update")["offer"], LIMIT_S)
+    eventually(lambda: linux.get("/api/p2p/v1/update")["offer"])
     linux.run("settings", "update_trial", "2s")
     linux.run("update", "--wait")
     assert {one["version"] for one in linux.get("/api/p2p/v1/update")["machines"]} == {"9.0.0"}

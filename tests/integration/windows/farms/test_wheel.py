@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.studio import NO_VIDEO
 from tests.integration.windows.farms.machines import (
     GATE,
     HOME,
     NAMES,
     Machine,
+    eventually,
     on_windows,
     processes,
     run,
@@ -31,10 +31,19 @@ SAVE_WITH_ABSOLUTE_PATHS = (
     "bpy.ops.file.make_paths_absolute(); "
     "bpy.ops.wm.save_as_mainfile(filepath='C:/absolute.blend'); os._exit(0)"
 )
-HOLD = "import sys, time; held = [*map(open, sys.argv[1:])]; print(1, flush=True); time.sleep(600)"
+HOLD = """
+import contextlib, sys, time
+held = []
+for path in sys.argv[1:]:
+    with contextlib.suppress(FileNotFoundError):  # the node replaces previews meanwhile
+        held.append(open(path))
+print(any(one.name.endswith(".blend") for one in held), len(held) > 1, flush=True)
+time.sleep(3600)
+"""
 SAVE_ITEM = "import sys; open(sys.argv[-1] + '.txt', 'wb').write(sys.argv[-2].encode())"
 
-pytestmark = pytest.mark.in_order  # the last test locks the farm
+# The last test locks the farm.
+pytestmark = [pytest.mark.timeout(2 * LIMIT_S), pytest.mark.in_order]
 
 
 @pytest.fixture(scope="module")
@@ -72,12 +81,12 @@ def gate(windows) -> Iterator[Path]:
 
 def render_up_to(gate: Path, pc: Machine, name: str) -> None:
     pc.run("submit", rf"{PROJECT}\gated.blend", "--name", name, "--output", rf"C:\{name}")
-    eventually((gate / "reached").exists, LIMIT_S)
+    eventually((gate / "reached").exists)
 
 
 def wait_for_video(folder: Path) -> None:
-    eventually(lambda: any(folder.rglob("[!.]*.mp4")), LIMIT_S)
-    eventually(lambda: len([*folder.rglob("*.png")]) >= 3, LIMIT_S)
+    eventually(lambda: any(folder.rglob("[!.]*.mp4")))
+    eventually(lambda: len([*folder.rglob("*.png")]) >= 3)
 
 
 def test_frames_and_video_arrive_beside_the_scene(pc, windows, shot) -> None:
@@ -167,8 +176,8 @@ def test_a_job_is_deleted_while_its_files_are_open(pc, windows, shot, gate: Path
     output = io.BytesIO()
     scanner = windows.start(PYTHON, "-c", HOLD, *map(on_drive_z, files), output=output)
     try:
-        eventually(output.getvalue)
-        assert output.getvalue().startswith(b"1")
+        eventually(lambda: b"\n" in output.getvalue())
+        assert output.getvalue().startswith(b"True True")
         pc.run("delete", "deleted", "--for-good", "--lose-results", "--yes")
         eventually(lambda: pc.status_of("deleted") is None)
         pc.run("submit", rf"{PROJECT}\shot.blend", "--output", r"C:\next", "--wait")
