@@ -406,6 +406,8 @@ def cloud_that_follows_an_object(_scene):
 @safe
 def sky_that_follows_an_object(scene):
     tree = assign(scene.world, use_nodes=True).node_tree
+    # Cycles computes this map again for each frame, which takes seconds at its usual size.
+    assign(scene.world.cycles, sampling_method="MANUAL", sample_map_resolution=64)
     _roll(anchor := add("anchor"))
     tree.links.new(_noise_of_object(tree, anchor), tree.nodes["Background"].inputs[0])
 
