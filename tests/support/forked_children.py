@@ -1,7 +1,7 @@
 """The children for the compiler, scans and inventories as forks, here and in forked nodes.
 
-`tests.support.forks` names the differences. Tests of the starts and limits of the first two use the
-fixture `new_children`.
+`tests.support.forks` names the differences. With the fixture `new_children`, the compiler and scans
+start as usual, for tests of their starts and limits.
 """
 
 from __future__ import annotations

@@ -42,10 +42,11 @@ def test_a_dump_of_the_inputs_names_what_was_edited(forked: BlenderProgram, tmp_
 
 
 @pytest.mark.bpy("5.3")
-@pytest.mark.parametrize("group", [one for one in GROUPS if one != "edits"])  # see the first test
+@pytest.mark.parametrize("group", [one for one in GROUPS if one != "edits"])
 def test_the_other_cases_hold_in_the_newest_blender(
     forked_embedded: BlenderProgram, tmp_path: Path, group: str
 ) -> None:
+    """The group `edits` has a test of its own, which also runs in 5.2."""
     _check(forked_embedded, tmp_path, group=group)
 
 
