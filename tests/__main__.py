@@ -18,6 +18,7 @@ from tests.tools.lanes import blenders, newest_python, side_by_side, table
 from tests.tools.lanes.results import collecting_results, summary
 from tests.tools.lanes.running import (
     ROOT,
+    compile_tests_once,
     in_memory,
     in_parallel,
     install_missing,
@@ -35,12 +36,12 @@ LINTERS = (
     ("python", "-m", "tests.tools.linters"),
     ("pre-commit", "validate-config", ".pre-commit-config.yaml"),
 )
-LONGEST_FIRST = (
-    "farm", "windows", "network", "quick", "5.3", "5.2", "program", "render", "container", "page",
-    "4.5", "addon", "newest",
+ORDER = (
+    "farm", "windows", "network", "quick", "container", "5.3", "program", "5.2", "newest", "addon",
+    "4.5", "page", "render",
 )  # fmt: skip
-"""The order in which lanes begin, so that the last ones end together."""
-NAMES = {name: (name,) for name in LONGEST_FIRST}
+"""Long lanes begin first. The last ones download nothing, and keep all cores busy to their end."""
+NAMES = {name: (name,) for name in ORDER}
 NAMES |= {"blenders": blenders.PARTS, "others": tuple(one for one in NAMES if one != "quick")}
 
 
@@ -72,7 +73,7 @@ def run_with_coverage(arguments: Sequence[str]) -> int:
 
 def run_lanes(names: Sequence[str], options: Sequence[str]) -> int:
     """Run lanes, also after one has failed, and sum them up; return 0 if all succeed."""
-    began_s, lanes = time.monotonic(), [one for one in LONGEST_FIRST if one in names]
+    began_s, lanes = time.monotonic(), [one for one in ORDER if one in names]
     # All are installed now, as apt cannot run twice at a time.
     install_missing({k: v for lane in lanes for k, v in packages_of(lane).items()})
     with collecting_results() as results:
@@ -108,6 +109,8 @@ def run_lane(lane: str, options: Sequence[str]) -> bool:
         if lane == newest_python.NAME:
             return newest_python.run(arguments, variables)
         checks = executor.submit(run_checks, {"quick": CHECKS, "page": LINTERS}.get(lane, ()))
+        if lane == "quick" and in_parallel():
+            compile_tests_once(variables)
         return bool(run_pytest(["-m", lane, *arguments], variables)) | checks.result()
 
 

@@ -130,9 +130,21 @@ class BlockingError(watched_calls.BlockingError):
 
 
 def _watched_in_loops(modules, excluded, function, *more, watch=watched_calls._wrap_blocking):
-    """Spare the calls in other threads the exception with which `blockbuster` finds no loop."""
-    watched, running_loop = watch(modules, excluded, function, *more), asyncio._get_running_loop
-    return lambda *args, **named: (watched if running_loop() else function)(*args, **named)
+    """Ask `blockbuster` only about our code's calls in a loop; it is slow to pass the others."""
+    watched, folders = watch(modules, excluded, function, *more), tuple(modules)
+
+    def call(*args, **named):
+        is_suspect = asyncio._get_running_loop() and _has_caller_in(folders)
+        return (watched if is_suspect else function)(*args, **named)
+
+    return call
+
+
+def _has_caller_in(folders: tuple[str, ...]) -> bool:
+    frame = sys._getframe()
+    while frame and not frame.f_code.co_filename.startswith(folders):
+        frame = frame.f_back
+    return frame is not None
 
 
 @pytest.fixture(scope="session", autouse=True)

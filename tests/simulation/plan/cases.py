@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass, replace
+from functools import cached_property
 from itertools import repeat
 from random import Random
 
@@ -61,7 +62,7 @@ class Case:
         pictures = {"twos": (frame - 1) // 2, "loop": (frame - 1) % LOOP, "still": 0}
         return pictures.get(self.kind, frame)
 
-    @property
+    @cached_property
     def best_s(self) -> float:
         """The time of a plan that knows all costs, stalls and losses in advance."""
         too_short_s, enough_s = 0.0, 1e8

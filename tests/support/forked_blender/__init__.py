@@ -7,6 +7,7 @@ ways that some tests must avoid:
   and signals and measurements do not reach it, except through `fork_of`.
 - It has not printed its version, and has read its environment variables already.
 - Cycles has rendered once, and some modules of Python are imported.
+- If its arguments name a file of `in_blender`, it has imported that whole package already.
 - Its pools have no threads, so it shows no races between them.
 - It has the factory's preferences, and ends without Blender's cleaning up.
 
@@ -69,6 +70,7 @@ def _command(program: str) -> tuple[str, ...]:
             sorted(("-b", *a, *b)) for a, b in product(scripts, ((), ("--factory-startup",)))
         ],
         "otherwise": [program],
+        "package": str(EMBEDDED.parent),
         "variables": {k: v for k, v in os.environ.items() if k.startswith(SETTINGS)},
     }
     server = str(HERE / "server.py")

@@ -12,8 +12,10 @@ import sys
 import time
 import traceback
 from contextlib import suppress
+from importlib import import_module
 from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
+from pkgutil import walk_packages
 
 import bpy
 
@@ -24,6 +26,7 @@ READ_AT_START = {
     *("--factory-startup", "-t", "--threads", "-v", "--version"),
 }
 IS_INSTALLED = "--" in sys.argv
+PACKAGE = Path(PLAN["package"])
 
 
 def serve():
@@ -34,7 +37,7 @@ def serve():
     read_colour_tables()
     fill_tables_of_cycles()
     load_software_driver()
-    prepare_scripts()
+    modules = import_package()
     end_threads_of_openexr()
     wait_for_other_threads()
     LIBC.fflush(None)
@@ -43,6 +46,8 @@ def serve():
     )
     if words is None:
         end_at_once(0)
+    if any(f"{PACKAGE}{os.sep}" in word for word in words):  # other forks lack it, or load another
+        hand_over(modules)
     paths = bpy.context.preferences.filepaths
     paths.temporary_directory = paths.temporary_directory  # Blender then makes a folder of its own
     # When a program ends, libraries wait for their threads. The last handler is called first.
@@ -93,10 +98,27 @@ def load_software_driver():
             ctypes.CDLL(path)
 
 
-def prepare_scripts():
-    """Import what the package `in_blender` needs of Python."""
-    for name in ("pkgutil", "queue", "random", "shutil", "tempfile", "threading", "urllib.parse"):
-        __import__(name)
+def import_package():
+    """Import `in_blender`, and let it digest the colour tables; return its modules, unlisted.
+
+    Both would take each fork longer than its small frames.
+    """
+    loader = runpy.run_path(str(PACKAGE / "loader.py"))
+    loader["load"]()
+    name = loader["NAME"]
+    for found in walk_packages([str(PACKAGE)], f"{name}."):
+        import_module(found.name)
+    import_module(f"{name}.keys.files").colour_configuration()
+    with suppress(ImportError):  # since 4.2, Blender imports this when it opens its first file
+        import_module("bl_pkg.cli.blender_ext")
+    return {one: sys.modules.pop(one) for one in [*sys.modules] if one.startswith(name)}
+
+
+def hand_over(modules):
+    """List the modules of `import_package`, as if this fork had just imported them."""
+    sys.modules.update(modules)
+    (previews,) = (one for name, one in modules.items() if name.endswith(".pictures.previews"))
+    previews._began_s = time.perf_counter()
 
 
 def end_threads_of_openexr():

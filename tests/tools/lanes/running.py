@@ -76,6 +76,16 @@ def run_pytest(
     return subprocess.call(command, cwd=ROOT, env={**os.environ, **variables})
 
 
+def compile_tests_once(variables: Mapping[str, str]) -> None:
+    """Import the lane `quick` in a new checkout, where each parallel process would compile it.
+
+    The run that follows reports any errors.
+    """
+    if not any(ROOT.glob("tests/unit/__pycache__/test_*")):
+        command = [sys.executable, "-m", "pytest", "--collect-only"]
+        subprocess.call(command, cwd=ROOT, env=os.environ | variables, stdout=subprocess.DEVNULL)
+
+
 def install_missing(packages: Mapping[str, str]) -> None:
     """Install the Debian package of each missing program. Tests without theirs are skipped."""
     missing = [package for program, package in packages.items() if shutil.which(program) is None]

@@ -7,6 +7,8 @@ import subprocess
 import sys
 import sysconfig
 import venv
+from contextlib import suppress
+from importlib.util import cache_from_source
 from pathlib import Path
 
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
@@ -53,7 +55,20 @@ def install(wheel: Path, folder: Path) -> Path:
         (packages / "libraries.pth").write_text(str(libraries))
     options = ("--quiet", "--no-deps", "--reinstall", "--link-mode", "copy", "--python", folder)
     run(sys.executable, "-m", "uv", "pip", "install", *options, wheel)
+    _copy_compiled_modules(packages / "flamenco_p2p")
     return packages / "flamenco_p2p"
+
+
+def _copy_compiled_modules(package: Path) -> None:
+    """Spare the first start some seconds, for the modules that are those of this checkout."""
+    for module in package.rglob("*.py"):
+        original = ROOT / "src" / module.relative_to(package.parent)
+        with suppress(FileNotFoundError):  # the checkout lacks it, or has not compiled it
+            if original.read_bytes() == module.read_bytes():
+                compiled = Path(cache_from_source(original)).read_bytes()
+                (copy := Path(cache_from_source(module))).parent.mkdir(exist_ok=True)
+                copy.write_bytes(compiled)
+                shutil.copystat(original, module)  # Python compares the source's time
 
 
 def portable_blender(folder: Path) -> Path:
