@@ -25,6 +25,15 @@ from tests.tools.lanes.running import in_parallel, install_missing, run_checks, 
 from tests.tools.lanes.table import FOR_WINDOWS
 
 CHECKS = [("mypy", "--no-error-summary", "--platform=darwin", "--cache-dir=.mypy_cache/darwin")]
+ABOUT_DRIVES = (
+    "tests/integration/windows/native",
+    "tests/unit/files/test_output_folder.py",
+    "tests/unit/files/test_storage_check.py",
+    "tests/unit/submit/test_output_folder.py",
+    "tests/unit/system",
+    "tests/unit/transfers/test_hanging_folders.py",
+)
+"""The part of the lane `quick` that gets a Windows with Wine's slow mount manager."""
 NO_WINE = (
     "The Windows lane has not run. It needs Linux on an Intel or AMD processor, and the packages "
     f"{', '.join(FOR_WINDOWS.values())}."
@@ -42,14 +51,15 @@ def main(arguments: Sequence[str]) -> int:
     wine.use_fixed_addresses()
     wine.prepare()
     if arguments[:1] == ["--unit"]:
-        module = "pytest" if arguments[1:] else "tests"
-        return run_on_windows([module, *arguments[1:]], sys.stdout.buffer)
+        if not arguments[1:]:
+            return run_quick_lane(sys.stdout.buffer)
+        return run_on_windows(["pytest", *arguments[1:]], sys.stdout.buffer, lists_drives=True)
     with TemporaryDirectory() as folder, ThreadPoolExecutor() as executor:
         variables = {"TESTS_WHEEL": str(build_wheel(Path(folder)))}
         if arguments:
             return run_pytest([*in_parallel(2), *arguments], variables)
         for_macos = executor.submit(run_checks, CHECKS, "nice", "-n", "19")
-        unit = executor.submit(run_on_windows, ["tests", "-q"], output := BytesIO())
+        unit = executor.submit(run_quick_lane, output := BytesIO())
         farms = run_pytest([*in_parallel(3), "-m", "windows"], variables)
     sys.stdout.buffer.write(output.getvalue())
     return int(any((farms, unit.result(), for_macos.result())))
@@ -63,7 +73,15 @@ def has_wine() -> bool:
     return all(map(shutil.which, FOR_WINDOWS))
 
 
-def run_on_windows(command: Sequence[str], output: IO[bytes]) -> int:
+def run_quick_lane(output: IO[bytes]) -> int:
+    """Run the checks and each test of the lane `quick` once; return 0 if all succeed."""
+    most = ["tests", "quick", "-q", *(f"--ignore={path}" for path in ABOUT_DRIVES)]
+    rest = ["pytest", "-q", "-m", "quick", *ABOUT_DRIVES]
+    failed = run_on_windows(most, output, lists_drives=False)
+    return run_on_windows(rest, output, lists_drives=True) or failed
+
+
+def run_on_windows(command: Sequence[str], output: IO[bytes], *, lists_drives: bool) -> int:
     """Run the module `tests` or `pytest` on Windows' Python; return 0 if all tests succeed."""
     leave_the_machines_network()
     variables = {
@@ -76,7 +94,10 @@ def run_on_windows(command: Sequence[str], output: IO[bytes]) -> int:
     }
     if command[0] == "pytest":
         variables["PYTHONIOENCODING"] = "utf-8"  # as `tests` sets it
-    with TemporaryDirectory() as folder, wine.new_windows(Path(folder) / "windows") as windows:
+    with (
+        TemporaryDirectory() as folder,
+        wine.new_windows(Path(folder) / "windows", lists_drives=lists_drives) as windows,
+    ):
         checks.install(windows)
         program = windows.start(
             wine.PYTHON, "-m", *command, output=output, cwd=wine.ROOT, variables=variables

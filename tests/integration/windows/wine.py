@@ -116,12 +116,8 @@ def _install_windows() -> None:
 
 
 @contextmanager
-def new_windows(folder: Path, *, lists_drives: bool = True) -> Iterator[Windows]:
-    """Start a Windows that nobody has used; end all of its programs afterwards.
-
-    Without `lists_drives`, it lacks Wine's mount manager, which triples the time of each `stat`.
-    All paths still work, but no drive is listed, and each has the serial number 0.
-    """
+def new_windows(folder: Path, *, lists_drives: bool) -> Iterator[Windows]:
+    """Start a Windows that nobody has used; end all of its programs afterwards."""
     system = TOOLS / "prefix" / "drive_c" / "windows"
     shutil.copytree(
         TOOLS / "prefix", folder, symlinks=True,
@@ -130,14 +126,11 @@ def new_windows(folder: Path, *, lists_drives: bool = True) -> Iterator[Windows]
     (folder / "drive_c" / system.name).symlink_to(system)
     (folder / "drive_c" / "Python311").symlink_to(TOOLS / "python")
     machine = Windows(folder)
-    if not lists_drives:
-        machine.variables["WINEDLLOVERRIDES"] += ";mountmgr.sys=d"
-    machine.control("wineserver", "--persistent")
     try:
-        machine.control("wine", "wineboot")  # else the services keep a program's pipe open
+        machine.boot(lists_drives=lists_drives)
         yield machine
     finally:
-        machine.control("wineserver", "--kill")
+        machine.shut_down()
 
 
 class Windows:
@@ -147,6 +140,22 @@ class Windows:
         self.folder = folder
         self.variables = {name: os.environ[name] for name in _INHERITED if name in os.environ}
         self.variables |= _VARIABLES | {"WINEPREFIX": str(folder), "HOME": str(folder.parent)}
+
+    def boot(self, *, lists_drives: bool) -> None:
+        """Start the server and the services.
+
+        Without `lists_drives`, Wine's mount manager is left out: it triples the time of a `stat`.
+        All paths still work, but no drive is listed, and each has the serial number 0.
+        """
+        left_out = "" if lists_drives else ";mountmgr.sys=d"
+        self.variables["WINEDLLOVERRIDES"] = _VARIABLES["WINEDLLOVERRIDES"] + left_out
+        self.control("wineserver", "--persistent")
+        self.control("wine", "wineboot")  # else the services keep a program's pipe open
+
+    def shut_down(self) -> None:
+        """End all programs."""
+        self.control("wineserver", "--kill")
+        self.control("wineserver", "--wait")
 
     def control(self, *argv: str) -> None:
         """Run one of Wine's own programs."""

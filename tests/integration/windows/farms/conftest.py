@@ -31,15 +31,9 @@ def shot(tmp_path_factory: pytest.TempPathFactory) -> Shot:
 
 
 @pytest.fixture(scope="module")
-def lists_drives() -> bool:
-    """Installers handle thousands of files, all on one drive. `test_wheel` has several drives."""
-    return False
-
-
-@pytest.fixture(scope="module")
-def windows(nothing_left_behind, lists_drives: bool, tmp_path_factory) -> Iterator[Windows]:
+def windows(nothing_left_behind, tmp_path_factory) -> Iterator[Windows]:
     folder = tmp_path_factory.mktemp("wine") / "windows"
-    with new_windows(folder, lists_drives=lists_drives) as windows:
+    with new_windows(folder, lists_drives=False) as windows:
         yield windows
 
 

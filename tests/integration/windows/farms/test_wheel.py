@@ -47,11 +47,6 @@ pytestmark = [pytest.mark.timeout(2 * LIMIT_S), pytest.mark.in_order]
 
 
 @pytest.fixture(scope="module")
-def lists_drives() -> bool:
-    return True
-
-
-@pytest.fixture(scope="module")
 def installed(windows, wheel: Path, shot) -> Iterator[Machine]:
     venv = ("-m", "venv", "--system-site-packages", "--without-pip", rf"{HOME}\.flamenco-p2p")
     run(windows.start, PYTHON, *venv)
@@ -63,6 +58,16 @@ def installed(windows, wheel: Path, shot) -> Iterator[Machine]:
     yield machine
     machine.stop()
     eventually(lambda: not processes(windows, "python"))
+
+
+@pytest.fixture(scope="module")
+def with_listed_drives(installed: Machine, windows) -> None:
+    """Restart Windows with its slow mount manager, for this test and all later ones."""
+    installed.stop()
+    eventually(lambda: not processes(windows, "python"))
+    windows.shut_down()
+    windows.boot(lists_drives=True)
+    installed.start("--name", "pc")
 
 
 @pytest.fixture
@@ -92,19 +97,6 @@ def wait_for_video(folder: Path) -> None:
 def test_frames_and_video_arrive_beside_the_scene(pc, windows, shot) -> None:
     pc.run("submit", rf"{PROJECT}\shot.blend", "--output", "//render", "--wait")
     shot.check(windows.file(rf"{PROJECT}\render"))
-
-
-def test_a_scene_on_a_share_renders_to_another_drive(pc, windows, shot, tmp_path: Path) -> None:
-    shutil.copytree(shot.project, windows.file(r"\\nas\projects\film"))
-    windows.file("F:").symlink_to(tmp_path)
-    pc.run("submit", r"\\nas\projects\film\shot.blend", "--output", r"f:\Out", "--wait")
-    shot.check(tmp_path / "Out")
-
-
-def test_a_path_in_another_case_renders_to_a_share(pc, windows, shot) -> None:
-    windows.file(r"\\nas\renders").mkdir(parents=True)
-    pc.run("submit", rf"{PROJECT}\shot.blend".swapcase(), "--output", r"\\nas\renders\a", "--wait")
-    shot.check(windows.file(r"\\nas\renders\a"))
 
 
 def test_a_job_with_a_reserved_name_arrives_in_a_deep_folder(pc, windows, shot) -> None:
@@ -196,6 +188,22 @@ def test_linux_gets_frames_under_a_name_that_windows_cannot_hold(pc, linux, shot
     linux.run("leave", "--yes")
 
 
+@pytest.mark.usefixtures("with_listed_drives")
+def test_a_scene_on_a_share_renders_to_another_drive(pc, windows, shot, tmp_path: Path) -> None:
+    shutil.copytree(shot.project, windows.file(r"\\nas\projects\film"))
+    windows.file("F:").symlink_to(tmp_path)
+    pc.run("submit", r"\\nas\projects\film\shot.blend", "--output", r"f:\Out", "--wait")
+    shot.check(tmp_path / "Out")
+
+
+@pytest.mark.usefixtures("with_listed_drives")
+def test_a_path_in_another_case_renders_to_a_share(pc, windows, shot) -> None:
+    windows.file(r"\\nas\renders").mkdir(parents=True)
+    pc.run("submit", rf"{PROJECT}\shot.blend".swapcase(), "--output", r"\\nas\renders\a", "--wait")
+    shot.check(windows.file(r"\\nas\renders\a"))
+
+
+@pytest.mark.usefixtures("with_listed_drives")
 def test_linux_renders_for_windows_in_a_locked_farm(pc, linux, windows, shot) -> None:
     linux.start("--name", "box", "--join", pc.url.removeprefix("http://"))
     pc.run("lock", "--yes")
