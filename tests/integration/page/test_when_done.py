@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 from playwright.sync_api import Page, expect
 
+from flamenco_p2p.features.power.machine import Machine
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm
 
@@ -20,7 +21,7 @@ def test_a_choice_leads_to_a_warning_that_can_be_cancelled(
 ) -> None:
     # The browser is another program that works.
     monkeypatch.setattr(node.farm.power, "_machine_reason", AsyncMock(return_value=("", False)))
-    monkeypatch.setattr("flamenco_p2p.features.power.machine.Machine.has_open_blender", bool)
+    monkeypatch.setattr(Machine, "has_open_blender", bool)
     with closing(Farm(node.url)) as farm:
         job = farm.made_to_measure({"commands": [LONG]})
         page.goto(node.url)
