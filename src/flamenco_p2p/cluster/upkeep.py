@@ -31,6 +31,7 @@ TEMPORARY_NEIGHBOURS = 8
 
 LEAVE_TIMEOUT_S = 2.0
 SLEEP_LEAVE_TIMEOUT_S = 4.0
+FINAL_LEAVE_TIMEOUT_S = 10.0  # A busy farm may need an election, and clients wait twice as long.
 SHUTDOWN_CANCELLED_AFTER_S = 60.0
 
 
@@ -142,7 +143,7 @@ class Departure:
         """
         alone = len(self._membership.nodes) <= 1
         try:
-            await self.leave(LEAVE_TIMEOUT_S)
+            await self.leave(FINAL_LEAVE_TIMEOUT_S)
             if not alone and not self._replica.status.has_left:
                 raise TemporarilyUnavailable(
                     "Some changes may be only on this machine, and the others cannot be reached.",

@@ -78,6 +78,19 @@ async def test_leaving_removes_the_node_from_the_voters(tmp_path: Path, folder: 
         await network.voters(1)
 
 
+async def test_leaving_waits_for_a_manager_that_is_slow_for_some_seconds(
+    tmp_path: Path, folder: Path
+) -> None:
+    network = Network()
+    async with up(network, tmp_path / "a", 1) as a, up(network, tmp_path / "b", 2) as b:
+        await network.voters(2)
+        network.cut.add(a.id)
+        asyncio.get_running_loop().call_later(3, network.cut.clear)
+        leaving_member = LeavingMember(b, folder)
+        await leaving_member.departure.leave_farm(leaving_member.say_goodbye)
+        assert leaving_member.saved_files() == {LEFT_FARM_MARK, LEFT_FARMS_FILE}
+
+
 async def test_another_node_manages_after_handing_over(tmp_path: Path, folder: Path) -> None:
     network = Network()
     async with up(network, tmp_path / "a", 1), up(network, tmp_path / "b", 2):
@@ -98,7 +111,7 @@ async def test_the_only_member_cannot_leave(tmp_path: Path, folder: Path) -> Non
 async def test_a_failed_departure_is_cancelled(
     tmp_path: Path, folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(departure_module, "LEAVE_TIMEOUT_S", 0.1)
+    monkeypatch.setattr(departure_module, "FINAL_LEAVE_TIMEOUT_S", 0.1)
     network = Network()
     async with up(network, tmp_path / "a", 1) as a, up(network, tmp_path / "b", 2) as b:
         leader = await network.voters(2)
@@ -138,7 +151,7 @@ async def test_the_node_rejoins_after_a_cancelled_shutdown(
 async def test_the_node_rejoins_after_sleep(
     tmp_path: Path, folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(departure_module, "LEAVE_TIMEOUT_S", 0.1)
+    monkeypatch.setattr(departure_module, "FINAL_LEAVE_TIMEOUT_S", 0.1)
     network = Network()
     async with up(network, tmp_path / "a", 1) as a, up(network, tmp_path / "b", 2) as b:
         await network.voters(2)
