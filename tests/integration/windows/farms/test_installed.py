@@ -134,6 +134,22 @@ def test_two_clicks_start_one_node_without_a_window_which_renders(pc, windows, s
         raise
 
 
+@pytest.fixture
+def lasting_dialogs(installed: Machine, windows) -> Iterator[None]:
+    """Let Wine keep windows open without a screen. Otherwise a dialog's program ends at once."""
+
+    def restart_after(*change: str) -> None:
+        run(windows.start, "reg", *change, "/f")
+        windows.shut_down()
+        windows.boot(lists_drives=False)
+
+    setting = (r"HKCU\Software\Wine\Drivers", "/v", "Graphics")
+    restart_after("add", *setting, "/d", "null")
+    yield
+    restart_after("delete", *setting)
+
+
+@pytest.mark.usefixtures("lasting_dialogs")
 def test_a_click_that_fails_says_why_in_a_dialog(pc, windows, monkeypatch) -> None:
     monkeypatch.setitem(windows.variables, "FLAMENCO_P2P_DATA_DIR", r"C:\browser.exe\data")
     click(windows)
