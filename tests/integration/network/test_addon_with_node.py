@@ -85,8 +85,7 @@ def test_five_clicks_lead_from_get_to_a_machine_that_renders_without_blenders_wi
 
     shutil.rmtree(desktop.home / ".config/blender")
     studio.wait_one_farm()
-    with anna.command("submit", str(shots / "shot.blend"), "--frames", "1", "--wait") as submit:
-        submit.wait_output(LONG_S)  # the node's Blender gives way to all other programs
+    anna.run("submit", str(shots / "shot.blend"), "--frames", "1", "--wait")
     assert len([*shots.rglob("*.png")]) == 1
 
 

@@ -319,7 +319,7 @@ def basic(name: str, password: str) -> str:
     return "Basic " + base64.b64encode(f"{name}:{password}".encode()).decode()
 
 
-def eventually(condition: Callable[[], object], within_s: float = 60.0) -> None:
+def eventually(condition: Callable[[], object], within_s: float = 120.0) -> None:
     """Wait until a condition is true."""
     began_s = time.monotonic()
     while not (value := condition()):

@@ -27,7 +27,7 @@ PORT = 8080
 ENTER = Path(__file__).with_name("enter.py")
 ANSWER_WITHIN_S = 20.0
 STOP_WITHIN_S = 60.0
-COMMAND_WITHIN_S = 90.0
+COMMAND_WITHIN_S = 240.0  # a command may wait for a Blender, which gives way to all other programs
 EVENT_WITHIN_S = 60.0
 # A worker that is cut off may hold a task; tests do not wait a minute for its release.
 SETTINGS = {"FLAMENCO_P2P_WORKER_TIMEOUT_S": "15"}
