@@ -40,7 +40,7 @@ ORDER = (
     "farm", "windows", "network", "quick", "container", "5.3", "program", "5.2", "newest", "addon",
     "4.5", "page", "render",
 )  # fmt: skip
-"""Long lanes begin first. The last ones download nothing, and keep all cores busy to their end."""
+"""Long lanes begin first. The last one has many short files, so all cores work to the end."""
 NAMES = {name: (name,) for name in ORDER}
 NAMES |= {"blenders": blenders.PARTS, "others": tuple(one for one in NAMES if one != "quick")}
 

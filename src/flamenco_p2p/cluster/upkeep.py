@@ -31,7 +31,8 @@ TEMPORARY_NEIGHBOURS = 8
 
 LEAVE_TIMEOUT_S = 2.0
 SLEEP_LEAVE_TIMEOUT_S = 4.0
-FINAL_LEAVE_TIMEOUT_S = 10.0  # A busy farm may need an election, and clients wait twice as long.
+# A busy farm may need an election first. A client waits 20 s for the whole request.
+FINAL_LEAVE_TIMEOUT_S = 10.0
 SHUTDOWN_CANCELLED_AFTER_S = 60.0
 
 

@@ -1,6 +1,6 @@
 """Test the program on Windows, by Wine. Installs what that needs.
 
-`--unit` only runs `python -m tests` on Windows' Python, as the workflow does; with arguments, only
+`--unit` only runs the checks and the lane `quick` on Windows' Python; with arguments, only
 pytest. Other arguments are passed to the pytest on Linux that starts Windows nodes.
 """
 

@@ -46,7 +46,8 @@ def serve():
     )
     if words is None:
         end_at_once(0)
-    if any(f"{PACKAGE}{os.sep}" in word for word in words):  # other forks lack it, or load another
+    # Other forks stand for Blender alone, or load the package of another installation.
+    if any(f"{PACKAGE}{os.sep}" in word for word in words):
         hand_over(modules)
     paths = bpy.context.preferences.filepaths
     paths.temporary_directory = paths.temporary_directory  # Blender then makes a folder of its own
@@ -99,9 +100,10 @@ def load_software_driver():
 
 
 def import_package():
-    """Import `in_blender`, and let it digest the colour tables; return its modules, unlisted.
+    """Import `in_blender`, and let it digest the colour tables; return its modules.
 
-    Both would take each fork longer than its small frames.
+    Both steps would take a fork longer than its small frames. The modules are taken out of
+    `sys.modules`, so that a fork has them only after `hand_over`.
     """
     loader = runpy.run_path(str(PACKAGE / "loader.py"))
     loader["load"]()
@@ -115,7 +117,7 @@ def import_package():
 
 
 def hand_over(modules):
-    """List the modules of `import_package`, as if this fork had just imported them."""
+    """Put the modules of `import_package` back, as if this fork had just imported them."""
     sys.modules.update(modules)
     (previews,) = (one for name, one in modules.items() if name.endswith(".pictures.previews"))
     previews._began_s = time.perf_counter()
