@@ -14,8 +14,8 @@ import time
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.tools.lanes import blenders, newest_python, side_by_side, table
-from tests.tools.lanes.results import collecting_results, summary
+from tests.tools.lanes import blenders, costs, newest_python, side_by_side, table
+from tests.tools.lanes.results import Result, collecting_results, summary
 from tests.tools.lanes.running import (
     ROOT,
     compile_tests_once,
@@ -41,6 +41,7 @@ ORDER = (
     "4.5", "page", "render",
 )  # fmt: skip
 """Long lanes begin first. The last one has many short files, so all cores work to the end."""
+COSTS = ROOT / ".pytest_cache" / "costs.txt"
 NAMES = {name: (name,) for name in ORDER}
 NAMES |= {"blenders": blenders.PARTS, "others": tuple(one for one in NAMES if one != "quick")}
 
@@ -76,8 +77,14 @@ def run_lanes(names: Sequence[str], options: Sequence[str]) -> int:
     began_s, lanes = time.monotonic(), [one for one in ORDER if one in names]
     # All are installed now, as apt cannot run twice at a time.
     install_missing({k: v for lane in lanes for k, v in packages_of(lane).items()})
-    with collecting_results() as results:
-        failed = side_by_side.run(lanes, options) if lanes[1:] else run_lane(lanes[0], options)
+    with collecting_results(lanes[0]) as results:
+        if lanes[1:]:
+            ended = side_by_side.run(lanes, options)
+        else:
+            failed = run_lane(lanes[0], options)
+            ended = [side_by_side.Ended(lanes[0], failed, time.monotonic() - began_s)]
+    show_costs(results, ended)
+    failed = any(one.failed for one in ended)
     for one in results:
         if one.outcome in ("failed", "error"):
             print(f"FAILED {one.test}: {one.message[-500:]}")  # noqa: T201 -- this is a command
@@ -85,6 +92,16 @@ def run_lanes(names: Sequence[str], options: Sequence[str]) -> int:
     verdict = "; a check or test has FAILED, see above" if failed else ""
     print(f"{', '.join(lanes)}: {counts}, {time.monotonic() - began_s:.0f} s{verdict}")  # noqa: T201 -- this is a command
     return int(failed)
+
+
+def show_costs(results: Sequence[Result], ended: Sequence[side_by_side.Ended]) -> None:
+    """Print the times of the lanes and of the costliest files; write those of all to `COSTS`."""
+    files = costs.of_files(results)
+    COSTS.parent.mkdir(exist_ok=True)
+    COSTS.write_text("\n".join([*files, ""]), "utf-8")
+    lanes = costs.of_lanes(results, {one.lane: one.elapsed_s for one in ended})
+    shown = 5 + 3 * len(ended)
+    print(*files[: 1 + shown], "", *lanes, "", sep="\n")  # noqa: T201 -- this is a command
 
 
 def packages_of(lane: str) -> Mapping[str, str]:

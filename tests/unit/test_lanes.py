@@ -12,11 +12,31 @@ from downloads import conda_forge, retries
 from tests.__main__ import NAMES
 from tests.support.versions import numbers
 from tests.tools import linters
-from tests.tools.lanes import blenders, newest_python, side_by_side, table, wheels
-from tests.tools.lanes.running import ROOT
+from tests.tools.lanes import blenders, costs, newest_python, running, side_by_side, table, wheels
+from tests.tools.lanes.results import collecting_results
+from tests.tools.lanes.running import ROOT, run_pytest
 
 TESTS = ROOT / "tests"
 DEMO = "tests/integration/farm/test_demo.py"
+SPENDING = """
+import subprocess, sys, time
+from tests.support.forks import Fork, start_server
+from tests.support.forks.serving import serve_python
+
+def spend(_module=""):
+    until = time.process_time() + 0.2
+    while time.process_time() < until:
+        pass
+
+def test_spends_here_in_a_child_and_in_a_fork():
+    spend()
+    argv = [sys.executable, "-m", __name__]
+    subprocess.run(argv, check=True)
+    assert Fork(start_server(argv), argv).wait() == 0
+
+if __name__ == "__main__":
+    serve_python(int, spend) if sys.argv[1:] else spend()
+"""
 
 
 def text(name):
@@ -89,8 +109,20 @@ def test_each_lane_is_shown_and_any_failure_counts(failing, monkeypatch, tmp_pat
     lane = f"import sys; print('ran', sys.argv[1]); sys.exit(sys.argv[1] == {failing!r})"
     (tmp_path / "tests.py").write_text(lane)
     monkeypatch.setattr(side_by_side, "ROOT", tmp_path)
-    assert side_by_side.run(["first", "second", "last"], ()) == bool(failing)
+    ended = side_by_side.run(["first", "second", "last"], ())
+    assert [one.lane for one in ended if one.failed] == failing.split()
     assert sorted(capsys.readouterr().out.splitlines()) == ["ran first", "ran last", "ran second"]
+
+
+@pytest.mark.linux
+def test_the_cost_of_a_file_includes_its_children_and_forks(monkeypatch, tmp_path):
+    (tmp_path / "test_spending.py").write_text(SPENDING)
+    monkeypatch.setattr(running, "ROOT", tmp_path)
+    with collecting_results() as results, collecting_results("lane"):
+        assert not run_pytest(["-p", "tests.tools.lanes.processor_time"], {"PYTHONPATH": str(ROOT)})
+    (result,) = results
+    assert result.processor_s >= 0.58
+    assert costs.of_files(results)[1].split()[2:] == ["lane", "test_spending.py"]
 
 
 def test_contributing_names_each_lane():

@@ -18,11 +18,14 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from pathlib import Path
 
 if sys.platform == "linux":
     import fcntl
 
 SIOCGSKNS = 0x894C  # asks for the network namespace of a socket
+TIMES = "TESTS_FORK_TIMES"
+"""A fork's variable with a file, to which the server adds the fork's processor time in seconds."""
 
 Refusal = Callable[[list[str], dict[str, str]], Sequence[str]]
 
@@ -39,9 +42,9 @@ def serve(address: str, instead: Refusal = lambda words, variables: ()) -> list[
     gc.freeze()  # a collection would copy the memory of each fork
     os.write(1, b"ready\n")
     asking: list[socket.socket] = []  # a test may suspend a client before it has asked
-    forks: dict[int, tuple[int, socket.socket]] = {}  # by a descriptor that shows their end
+    forks: dict[int, tuple[int, socket.socket, str]] = {}  # by a descriptor that shows their end
     while True:
-        sockets = [listener, *asking, *(client for _, client in forks.values())]
+        sockets = [listener, *asking, *(client for _, client, _ in forks.values())]
         ready = select.select([0, *sockets, *forks], [], [])[0]
         for descriptor in [*forks]:
             if {0, descriptor, forks[descriptor][1]}.intersection(ready):
@@ -57,7 +60,7 @@ def serve(address: str, instead: Refusal = lambda words, variables: ()) -> list[
             if (start := _start_for_a_fork(client, request, instead)) is None:
                 client.close()
             elif pid := os.fork():
-                forks[_pidfd_open(pid)] = pid, client
+                forks[_pidfd_open(pid)] = pid, client, start[2].get(TIMES, os.devnull)
                 _tell(client, b"%d" % pid)
             else:
                 _enter_network_of(client)
@@ -106,11 +109,14 @@ def _tell(client: socket.socket, message: bytes) -> None:
         client.send(message, socket.MSG_NOSIGNAL)
 
 
-def _end(pid: int, client: socket.socket) -> None:
+def _end(pid: int, client: socket.socket, times: str) -> None:
     """End a fork if it still runs, and tell its client the status."""
     os.kill(pid, signal.SIGKILL)
+    _, status, usage = os.wait4(pid, 0)
+    with suppress(OSError), Path(times).open("ab") as file:  # its process of pytest may have ended
+        file.write(b"%f\n" % (usage.ru_utime + usage.ru_stime))
     with client:
-        _tell(client, b"%d" % os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
+        _tell(client, b"%d" % os.waitstatus_to_exitcode(status))
 
 
 def _take_over(

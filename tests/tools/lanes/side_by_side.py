@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import subprocess
 import sys
+import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from tempfile import TemporaryFile
+from typing import NamedTuple
 
 from tests.tools.lanes.running import ROOT, in_parallel
 
@@ -18,23 +20,30 @@ PROCESSES = 3
 """Of each lane. More would waste time, as each running node needs some even while it waits."""
 
 
-def run(lanes: Sequence[str], options: Sequence[str]) -> bool:
-    """Begin the lanes in this order, and show each when it ends; return whether one has failed."""
-    executor, failed = ThreadPoolExecutor(AT_ONCE), False
+class Ended(NamedTuple):
+    lane: str
+    failed: bool
+    elapsed_s: float
+
+
+def run(lanes: Sequence[str], options: Sequence[str]) -> list[Ended]:
+    """Begin the lanes in this order, and show each when it ends."""
+    executor, ended = ThreadPoolExecutor(AT_ONCE), []
     try:
-        for ended in as_completed([executor.submit(_run_lane, one, options) for one in lanes]):
-            status, output = ended.result()
-            failed |= bool(status)
+        for future in as_completed([executor.submit(_run_lane, one, options) for one in lanes]):
+            lane, output = future.result()
+            ended.append(lane)
             sys.stdout.buffer.write(output)
             sys.stdout.flush()
     finally:
         executor.shutdown(cancel_futures=True)  # after Ctrl+C, no further lane begins
-    return failed
+    return ended
 
 
-def _run_lane(lane: str, options: Sequence[str]) -> tuple[int, bytes]:
+def _run_lane(lane: str, options: Sequence[str]) -> tuple[Ended, bytes]:
+    began_s = time.monotonic()
     command = [sys.executable, "-m", "tests", lane, *in_parallel(PROCESSES), *options]
     with TemporaryFile() as output:  # a program that is left behind would keep a pipe open
         status = subprocess.call(command, cwd=ROOT, stdout=output, stderr=subprocess.STDOUT)
         output.seek(0)
-        return status, output.read()
+        return Ended(lane, bool(status), time.monotonic() - began_s), output.read()
