@@ -13,6 +13,7 @@ from typing import Final
 from msgspec import Struct, field, structs
 
 from flamenco_p2p.client.answers import Command
+from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.completion import RecordedKey
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.holds import HoldReport
@@ -40,12 +41,17 @@ from flamenco_p2p.worker.tasks import task_files
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
 from flamenco_p2p.worker.tasks.reports import TaskReassigned, completion_fields
 from flamenco_p2p.worker.tasks.slot import TaskStopwatch
+from flamenco_p2p.worker.tasks.task_files import FramePicture
 from flamenco_p2p.worker.tasks.task_run import Purpose, TaskRun
 
 log = logging.getLogger(__name__)
 
 LAST_FRAME_S: Final = 1.0
 """How long a batch that ends early waits for its present frame."""
+
+# Frames are decoded while Blender renders the next ones, so the end of a batch waits for no heap of
+# them. Very quick frames go in groups, as each upload has a cost of its own.
+_SHOW_EVERY_S: Final = 0.2
 
 # The limit is in characters. A report contains the remarks four times, and must fit into a request.
 _MAX_REMARK_CHARS: Final = 16 * 1024
@@ -94,6 +100,8 @@ class Batch(Purpose, CommandContext):
         self.frame_finished = self._finish_frame
         self._task, self._reports, self._files = run.task, run.reports, files.for_batch()
         self._finished: list[_Frame] = []
+        self._shown, self._shown_s = 0, steady_s()
+        self._previews_read: list[asyncio.Event] = []
         self._begin_frame(None)
         self._limit = asyncio.Timeout(None)
         self._is_rendering = self.is_ending = False
@@ -135,15 +143,21 @@ class Batch(Purpose, CommandContext):
         paths = {path for frame in self._finished for path in frame.paths}
         files = {file.path: file for file in await self._files.save_outputs(paths)}
         await self.run.has_begun.wait()
-        first, of_first = self._files.request.task, task_files.frame_names(self.run.task)
+        self._show_finished()
         for frame in self._finished:
             frame.files = [files[path] for path in frame.paths if path in files]
+
+    def _show_finished(self) -> None:
+        """Queue the previews of the frames that were finished since the last call."""
+        first, of_first = self._files.request.task, task_files.frame_names(self.run.task)
+        for frame in self._finished[self._shown :]:
             task = format_task_id(first._replace(no=frame.task.task) if frame.task else first)
             names = of_first._replace(frames=str(frame.task.frame)) if frame.task else of_first
-            for path in frame.saved:
-                self.run.previews.enqueue(task_files.FramePicture(task, Path(path), None, names))
+            pictures = [FramePicture(task, Path(path), None, names) for path in frame.saved]
             if frame.picture is not None:
-                self.run.previews.enqueue(task_files.FramePicture(task, *frame.picture, names))
+                pictures.append(FramePicture(task, *frame.picture, names))
+            self._previews_read += map(self.run.previews.enqueue, pictures)
+        self._shown, self._shown_s = len(self._finished), steady_s()
 
     async def report(self) -> None:
         if not self._finished:
@@ -161,7 +175,8 @@ class Batch(Purpose, CommandContext):
             first.result(peak_bytes), batch=batch, reads=self.reads, costs=costs
         )
         # The previews must be read before the files are deleted.
-        await self.run.previews.until_read()
+        for is_read in self._previews_read:
+            await is_read.wait()
 
     async def release(self) -> None:
         await super().release()
@@ -198,6 +213,8 @@ class Batch(Purpose, CommandContext):
             frame.holds = frame.holds.without_frames()
         self._present.keys, self._present.raw_passes = self.keys, self.raw_passes
         self._finished.append(self._present)
+        if self.run.has_begun.is_set() and steady_s() - self._shown_s > _SHOW_EVERY_S:
+            self._show_finished()
         following = self._task.batch[len(self._finished) - 1 :]
         self._begin_frame(following[0] if following else None)
         if self._is_rendering and not self.is_ending and not self._limit.expired():

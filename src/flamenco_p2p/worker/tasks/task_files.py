@@ -13,7 +13,8 @@ import re
 import sys
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -48,7 +49,7 @@ from flamenco_p2p.rules.settings.variables import (
     VariableTable,
     VariableValue,
 )
-from flamenco_p2p.system import drives
+from flamenco_p2p.system import drives, resources
 from flamenco_p2p.wire.files.artifacts import NewThumbnail
 from flamenco_p2p.worker.programs import Programs
 
@@ -63,6 +64,9 @@ _QUALITY: Final = 85
 _THUMBNAIL_QUALITY: Final = 72
 _MAX_WAITING: Final = 1000
 _READ_AT_ONCE: Final = 32
+_READERS: Final = max(1, min(resources.CORES // 2, drives.AT_ONCE))
+"""Decoding a PNG in Full HD takes a tenth of a second, and a card may deliver 15 in a second."""
+
 _UPLOAD_BYTES: Final = 128 * 1024  # Encoded as JSON, this many bytes still fit into one request.
 _SHOW_INTERVAL_S: Final = 5.0
 """The farm shows one large picture of each worker, so quick frames need not all be sent."""
@@ -233,10 +237,10 @@ def _with_real_paths(command: Command, folders: TaskFolders) -> Command:
 
 
 class PreviewImages(NamedTuple):
-    """A frame as a thumbnail, and as a large picture that is not encoded yet."""
+    """A frame as a thumbnail, and its pixels, from which few frames get a large preview."""
 
     thumbnail: bytes
-    large: Image.Image
+    decoded: Image.Image
 
 
 def frame_names(task: AssignedTask) -> FrameNames:
@@ -262,6 +266,20 @@ class FramePicture(NamedTuple):
             self.path.unlink(missing_ok=True)
 
 
+@dataclass(eq=False)
+class _QueuedFrame:
+    """The files of one frame in the order of their saving, which ends with the frame itself."""
+
+    number: int | None
+    pictures: list[FramePicture] = field(default_factory=list)
+    is_read: asyncio.Event = field(default_factory=asyncio.Event)
+
+
+class _ReadFrames(NamedTuple):
+    thumbnails: Sequence[NewThumbnail] = ()
+    newest: tuple[str, Image.Image] | None = None  # This is the last frame's task and pixels.
+
+
 class PreviewUploader:
     """Uploads a thumbnail of each frame, and a large picture of the newest one, while `run` runs.
 
@@ -276,20 +294,27 @@ class PreviewUploader:
         """`show` uploads a task's large JPEG, `keep` some thumbnails. Both raise `FarmError`."""
         self._show = show
         self._keep = keep
-        self._offered: list[FramePicture] = []  # The newest picture is last.
-        # The keys are task id and frame.
+        # The keys of both are task id and frame. The newest frame is last.
+        self._offered: dict[tuple[str, int | None], _QueuedFrame] = {}
         self._thumbnails: dict[tuple[str, int], NewThumbnail] = {}
         self._unshown: tuple[str, Image.Image] | None = None
-        self._has_offered, self._has_read = asyncio.Event(), asyncio.Event()
+        self._has_offered = asyncio.Event()
         self._has_thumbnails, self._has_unshown = asyncio.Event(), asyncio.Event()
-        self._has_read.set()
 
-    def enqueue(self, picture: FramePicture) -> None:
-        self._offered.append(picture)
-        while len(self._offered) > _MAX_WAITING:
-            self._offered.pop(0).discard()
-        self._has_read.clear()
+    def enqueue(self, picture: FramePicture) -> asyncio.Event:
+        """Queue a file; return an event that is set once the file may be deleted."""
+        number = picture.names.frame_of(picture.path.name)
+        frame = self._offered.setdefault((picture.task, number), _QueuedFrame(number))
+        frame.pictures.append(picture)
+        for oldest in self._take_offered(len(self._offered) - _MAX_WAITING):
+            for one in oldest.pictures:
+                one.discard()
+            oldest.is_read.set()
         self._has_offered.set()
+        return frame.is_read
+
+    def _take_offered(self, most: int) -> list[_QueuedFrame]:
+        return [self._offered.pop(key) for key in [*islice(self._offered, max(0, most))]]
 
     async def show_range(self, task: str, path: Path, shown: previews.ShownRange) -> None:
         """Upload the preview of a rendered part of an image, and delete its file.
@@ -303,10 +328,6 @@ class PreviewUploader:
         else:
             await _try(self._show(task, jpeg))
 
-    async def until_read(self) -> None:
-        """Wait until all queued files are read and may be deleted, but not for their upload."""
-        await self._has_read.wait()
-
     async def run(self) -> None:
         async with asyncio.TaskGroup() as group:
             for part in (self._read, self._keep_thumbnails, self._show_newest):
@@ -315,20 +336,17 @@ class PreviewUploader:
     async def _read(self) -> None:
         while await self._has_offered.wait():
             self._has_offered.clear()
-            while some := self._offered[:_READ_AT_ONCE]:
-                del self._offered[:_READ_AT_ONCE]
-                try:
-                    thumbnails, large = await drives.run(some[0].path, _read_pictures, some)
-                except drives.NotAnswering:
-                    continue
-                # Blender saves a frame after its passes, so the frame's own thumbnail wins.
-                self._thumbnails |= {(one.task, int(one.digits)): one for one in thumbnails}
+            while frames := self._take_offered(_READ_AT_ONCE):
+                size = -(-len(frames) // _READERS)
+                shares = (frames[at : at + size] for at in range(0, len(frames), size))
+                for thumbnails, newest in await asyncio.gather(*map(_read_in_thread, shares)):
+                    # Blender saves a frame after its passes, so the frame's own thumbnail wins.
+                    self._thumbnails |= {(one.task, int(one.digits)): one for one in thumbnails}
+                    self._unshown = newest or self._unshown
                 for key in [*self._thumbnails][:-_MAX_WAITING]:
                     del self._thumbnails[key]
-                self._unshown = large or self._unshown
                 self._has_thumbnails.set()
             self._has_unshown.set()
-            self._has_read.set()
 
     async def _keep_thumbnails(self) -> None:
         while await self._has_thumbnails.wait():
@@ -351,7 +369,7 @@ class PreviewUploader:
             self._has_unshown.clear()
             if self._unshown is not None:
                 (task, picture), self._unshown = self._unshown, None
-                jpeg = await asyncio.to_thread(encode_image, picture, _QUALITY)
+                jpeg = await asyncio.to_thread(large_preview, picture)
                 await _try(self._show(task, jpeg))
                 await asyncio.sleep(_SHOW_INTERVAL_S)
 
@@ -371,25 +389,32 @@ def _read_range(path: Path, shown: previews.ShownRange) -> bytes:
         path.unlink(missing_ok=True)
 
 
-def _read_pictures(
-    pictures: Sequence[FramePicture],
-) -> tuple[list[NewThumbnail], tuple[str, Image.Image] | None]:
-    """Return the files' thumbnails, and the task and large preview of the last readable file.
+async def _read_in_thread(frames: Sequence[_QueuedFrame]) -> _ReadFrames:
+    try:
+        return await drives.run(frames[0].pictures[0].path, _read_frames, frames)
+    except drives.NotAnswering:
+        return _ReadFrames()
+    finally:
+        for frame in frames:
+            frame.is_read.set()
 
-    Blocks.
-    """
-    thumbnails, large = [], None
-    for picture in pictures:
-        drives.progress(picture.path)
-        images = make_thumbnail_and_preview(picture.path, picture.invalid or 0.0)
-        picture.discard()
+
+def _read_frames(frames: Sequence[_QueuedFrame]) -> _ReadFrames:
+    """Decode the last readable file of each frame. Blocks."""
+    thumbnails, newest = [], None
+    for frame in frames:
+        images = None
+        for picture in reversed(frame.pictures):
+            drives.progress(picture.path)
+            images = images or make_thumbnail_and_preview(picture.path, picture.invalid or 0.0)
+            picture.discard()
         if images is not None:
-            large = picture.task, images.large
-            if (frame := picture.names.frame_of(picture.path.name)) is not None:
-                thumbnails.append(
-                    NewThumbnail(task=picture.task, digits=f"{frame:04}", picture=images.thumbnail)
-                )
-    return thumbnails, large
+            task = frame.pictures[0].task
+            newest = task, images.decoded
+            if frame.number is not None:
+                digits = f"{frame.number:04}"
+                thumbnails.append(NewThumbnail(task=task, digits=digits, picture=images.thumbnail))
+    return _ReadFrames(thumbnails, newest)
 
 
 def make_thumbnail_and_preview(path: Path, invalid: float = 0.0) -> PreviewImages | None:
@@ -402,15 +427,17 @@ def make_thumbnail_and_preview(path: Path, invalid: float = 0.0) -> PreviewImage
         with Image.open(path, formats=IMAGE_FORMATS) as image:
             size = image.size
             image.draft("RGB", _MAX_PREVIEW_SIZE)
-            large = _on_black(image)
-            large.thumbnail(_MAX_PREVIEW_SIZE, reducing_gap=1.0)
-            thumbnail = large.copy()
-            thumbnail.thumbnail(previews.THUMBNAIL_SIZE, reducing_gap=1.0)
+            thumbnail = _reduced_on_black(image, previews.THUMBNAIL_SIZE)
             look = previews.format_look(previews.look_at(thumbnail.convert("RGB"), size, invalid))
-            return PreviewImages(encode_image(thumbnail, _THUMBNAIL_QUALITY, look), large)
+            return PreviewImages(encode_image(thumbnail, _THUMBNAIL_QUALITY, look), image)
     except Exception as error:  # A failed preview must not fail the rendered frame.
         log.debug("no preview of %s", path, exc_info=error)
     return None
+
+
+def large_preview(decoded: Image.Image) -> bytes:
+    """Return the JPEG that the farm shows as a worker's newest picture. Blocks."""
+    return encode_image(_reduced_on_black(decoded, _MAX_PREVIEW_SIZE), _QUALITY)
 
 
 def encode_image(image: Image.Image, quality: int, comment: bytes = b"") -> bytes:
@@ -420,14 +447,13 @@ def encode_image(image: Image.Image, quality: int, comment: bytes = b"") -> byte
     return file.getvalue()
 
 
-def _on_black(image: Image.Image) -> Image.Image:
+def _reduced_on_black(image: Image.Image, largest: tuple[int, int]) -> Image.Image:
     if image.mode.startswith("I"):  # The image has 16-bit grey values.
-        return image.convert("I").point(lambda grey: grey / 256).convert("L")
-    if image.has_transparency_data:
-        clear = image.convert("RGBA")
-        # Most frames are opaque, and need no blending.
-        if clear.getchannel("A").getextrema()[0] == 255:
-            return clear.convert("RGB")
-        black = Image.new("RGBA", clear.size, (0, 0, 0, 255))
-        return Image.alpha_composite(black, clear).convert("RGB")
-    return image.convert("RGB")
+        copy = image.convert("I").point(lambda grey: grey / 256).convert("L")
+    elif image.has_transparency_data:
+        # Colours that are multiplied by their alpha are those of the picture on black.
+        copy = (image if image.mode == "RGBA" else image.convert("RGBA")).convert("RGBa")
+    else:
+        copy = image.convert("RGB")
+    copy.thumbnail(largest, reducing_gap=1.0)
+    return Image.merge("RGB", copy.split()[:3]) if copy.mode == "RGBa" else copy

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import io
+import os
+import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -13,10 +15,11 @@ from PIL import Image
 
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.files.artifacts.previews import read_look
+from flamenco_p2p.worker.tasks import task_files
 from flamenco_p2p.worker.tasks.task_files import (
     FramePicture,
     PreviewUploader,
-    encode_image,
+    large_preview,
     make_thumbnail_and_preview,
 )
 
@@ -35,7 +38,7 @@ def seen(jpeg: bytes | None, kind: str = "JPEG") -> Image.Image:
 
 def as_jpeg(path: Path) -> bytes | None:
     pictures = make_thumbnail_and_preview(path)
-    return None if pictures is None else encode_image(pictures.large, 85)
+    return None if pictures is None else large_preview(pictures.decoded)
 
 
 @asynccontextmanager
@@ -86,6 +89,12 @@ def test_many_image_formats_get_a_preview(tmp_path: Path, kind: str) -> None:
 def test_transparent_areas_become_black(tmp_path: Path) -> None:
     path = picture(tmp_path / "a.png", "RGBA", (32, 32), (255, 255, 255, 0))
     assert seen(as_jpeg(path)).getpixel((8, 8)) == (0, 0, 0)
+
+
+@pytest.mark.parametrize(("mode", "colour"), [("RGBA", (200, 200, 200, 128)), ("LA", (200, 128))])
+def test_half_transparent_areas_become_darker(tmp_path: Path, mode: str, colour: object) -> None:
+    path = picture(tmp_path / "a.png", mode, (2000, 32), colour)
+    assert seen(as_jpeg(path)).getpixel((8, 8)) == (100, 100, 100)
 
 
 def test_sixteen_bit_grey_images_stay_grey(tmp_path: Path) -> None:
@@ -209,3 +218,32 @@ async def test_the_picture_of_a_frame_is_uploaded_with_its_invalid_pixels_and_de
     look = read_look(still)
     assert (digits, look and look.invalid) == ("0007", 0.25)
     assert not shown.exists()
+
+
+async def show_nothing(_task: str, _jpeg: bytes) -> None:
+    """Nobody looks at large pictures."""
+
+
+@pytest.mark.posix
+async def test_the_passes_of_a_readable_frame_are_not_opened(tmp_path: Path) -> None:
+    os.mkfifo(tmp_path / "depth_0007.png")  # Opening it would never end.
+    frame = picture(tmp_path / "0007.png", "RGB", (64, 36), 0)
+    async with running(show_nothing) as previews:
+        previews.enqueue(FramePicture("task", tmp_path / "depth_0007.png"))
+        await previews.enqueue(FramePicture("task", frame)).wait()
+
+
+async def test_a_frame_is_read_while_an_earlier_one_still_is(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    both_are_read = threading.Barrier(2, timeout=30)
+
+    def meet_the_other(path: Path, invalid: float) -> None:
+        both_are_read.wait()
+
+    monkeypatch.setattr(task_files, "_READERS", 2)
+    monkeypatch.setattr(task_files, "make_thumbnail_and_preview", meet_the_other)
+    async with running(show_nothing) as previews:
+        frames = [FramePicture("task", tmp_path / name) for name in ("0001.png", "0002.png")]
+        for is_read in [*map(previews.enqueue, frames)]:
+            await is_read.wait()
