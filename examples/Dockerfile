@@ -12,10 +12,12 @@
 # Blender's wheels need Python 3.13, which this Debian has.
 FROM docker.io/library/debian:trixie-slim AS packages
 # Blender needs these libraries even without a screen; EEVEE needs Mesa where there is no card.
+# The host's ROCm, for AMD cards, loads libnuma.
 # A machine id would differ in each image, and a node would take its own data for a copy.
 RUN apt-get update \
  && apt-get install -y --no-install-recommends ca-certificates curl python3-venv tini \
     libx11-6 libxrender1 libxfixes3 libxi6 libxkbcommon0 libsm6 libice6 libgl1 libegl1 libgl1-mesa-dri \
+    libnuma1 \
  && rm -rf /var/lib/apt/lists/* /etc/machine-id /var/lib/dbus/machine-id \
  && useradd --uid 1000 --home-dir /data farm
 # The packages come before the program, so that a new version seldom downloads Blender again.
@@ -39,6 +41,11 @@ COPY --from=build /program/opt/farm /opt/farm
 # The file IMAGE tells the program that only a new image updates it.
 # All users may write to /data, so that the container can run as any user of its host.
 RUN touch /opt/farm/IMAGE && mkdir --mode 1777 /data
+# With `--gpus all`, Docker brings NVIDIA's libraries, but not always the file that names them for
+# EGL. Without "graphics", OptiX is missing, and EEVEE draws in software.
+RUN echo '{"file_format_version": "1.0.0", "ICD": {"library_path": "libEGL_nvidia.so.0"}}' \
+    >/usr/share/glvnd/egl_vendor.d/10_nvidia.json
+ENV NVIDIA_DRIVER_CAPABILITIES=compute,utility,graphics
 USER 1000:1000
 ENV PATH=/opt/farm/bin:$PATH HOME=/data FLAMENCO_P2P_DATA_DIR=/data/node
 # The node takes another port if its own is in use, and notes its address in this file.

@@ -34,7 +34,9 @@ services:
     # cpus: 4
     # mem_limit: 16g
 
-    # For NVIDIA cards (untested). The host needs the NVIDIA Container Toolkit.
+    # For NVIDIA cards (untested). The host needs the NVIDIA Container Toolkit, and its runtime:
+    # `sudo nvidia-ctk runtime configure --runtime=docker`, then restart Docker.
+    # runtime: nvidia
     # deploy:
     #   resources:
     #     reservations:

@@ -53,6 +53,7 @@ RESTRICTIVE_SETTINGS = {
     "worker": "worker",
     "use": "worker",
     "task_types": "worker",
+    "unused_cards": "worker",
     "host": "host",
     "discovery": "discovery",
     "solo": "discovery",
@@ -98,6 +99,7 @@ TEMPLATE = """\
                                 # "auto": it sleeps only if the farm has woken it
 # task_types = ["blender", "ffmpeg", "file-management", "misc"]   # the tasks that it takes
 # blenders = ["/opt/blender-4.5/blender"]   # Blenders that are not found automatically
+# unused_cards = []             # graphics cards to keep out, as the machine's page names them
 # once = false                  # true: stop after one task, or if there is none
 # temporary = false             # true: never vote, and leave the farm when there is nothing to do
 # leave_after = "3m"            # a temporary node leaves after this long without work
@@ -140,6 +142,7 @@ class Config(Struct, kw_only=True):
     when_done: str = "auto"
     task_types: tuple[str, ...] = ("blender", "ffmpeg", "file-management", "misc")
     blenders: tuple[str, ...] = ()
+    unused_cards: tuple[str, ...] = ()
     once: bool = False
     temporary: bool = False
     leave_after: str = "3m"

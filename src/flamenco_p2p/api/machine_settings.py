@@ -22,10 +22,13 @@ MAX_NAME_LENGTH: Final = 63  # This is also the limit for a host name.
 
 async def fetch_machine_settings(farm: Farm) -> wire.MachineSettings:
     share = await farm.transfers.disk_cache.share()
+    worker = farm.worker()
     return wire.MachineSettings(
         name=farm.config.name,
         disk_percent=farm.config.disk_percent,
         disk_limit_bytes=share.quota_bytes,
+        cards=() if worker is None else tuple(worker.card_names),
+        unused_cards=farm.config.unused_cards,
     )
 
 

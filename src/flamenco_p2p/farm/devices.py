@@ -10,6 +10,8 @@ from typing import Final
 
 from msgspec import Struct
 
+from flamenco_p2p.in_blender.protocol.devices import model_of
+
 OPTIX: Final = "OPTIX"
 CUDA: Final = "CUDA"
 CARD_TYPES: Final = (OPTIX, CUDA, "HIP", "ONEAPI", "METAL")
@@ -187,7 +189,7 @@ def describe_cycles(devices: RenderDevices) -> str:
     if not cards:
         return PROCESSOR
     names = Counter(
-        f"{card.name} ({card.memory_mib / 1024:.0f} GB)" if card.memory_mib else card.name
+        model_of(card.name) + (f" ({card.memory_mib / 1024:.0f} GB)" if card.memory_mib else "")
         for card in cards
     )
     listed = (f"{count}x {name}" if count > 1 else name for name, count in names.items())

@@ -220,14 +220,17 @@ def graphics_drivers(root: Path = Path("/")) -> GraphicsDrivers:
 def card_memory_mib(name: str, device_id: str, root: Path = Path("/")) -> int:
     """Return the memory of a card with AMD's driver on Linux, or on Windows; 0: unknown.
 
-    `device_id`: as Cycles writes it, with the card's PCI address such as `0000:03:00`.
+    `device_id`: as Cycles writes it, with the card's PCI address such as `0000:03:00`, or as for
+    Vulkan, with maker and model such as `1002/744c/0`.
     """
     if runs_on("win32"):
         return next((size >> 20 for card, _, _, size in _windows_drivers() if card == name), 0)
-    if (address := re.search(r"[0-9a-f]{4}:[0-9a-f]{2}:[0-9a-f]{2}", device_id)) is None:
-        return 0
-    text = text_of(root / "sys/bus/pci/devices" / f"{address[0]}.0" / "mem_info_vram_total")
-    return int(text) >> 20 if text.isdecimal() else 0
+    for address, vendor, model in _pci_cards(root):
+        vulkan_id = f"{vendor.lstrip('0')}/{model.lstrip('0')}/"
+        if address.partition(".")[0] in device_id or device_id.startswith(vulkan_id):
+            text = text_of(root / "sys/bus/pci/devices" / address / "mem_info_vram_total")
+            return int(text) >> 20 if text.isdecimal() else 0
+    return 0
 
 
 def _pci_cards(root: Path) -> Iterator[tuple[str, str, str]]:

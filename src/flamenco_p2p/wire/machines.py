@@ -105,11 +105,16 @@ class WorkerPicture(Struct, frozen=True, kw_only=True):
 
 
 class MachineSettings(Struct, frozen=True, kw_only=True):
-    """A machine's name, and the share of its disk for the files of jobs."""
+    """A machine's name, and the share of its disk for the files of jobs.
+
+    `cards`: the names of its graphics cards. `unused_cards`: those that are kept out of the farm.
+    """
 
     name: str
     disk_percent: int
     disk_limit_bytes: int
+    cards: tuple[str, ...] = ()
+    unused_cards: tuple[str, ...] = ()
 
 
 class MachineSettingsChange(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -117,6 +122,7 @@ class MachineSettingsChange(Struct, frozen=True, kw_only=True, forbid_unknown_fi
 
     name: str | UnsetType = UNSET
     disk_percent: int | UnsetType = UNSET
+    unused_cards: tuple[str, ...] | UnsetType = UNSET
 
 
 class ProblemReport(Struct, frozen=True, kw_only=True):

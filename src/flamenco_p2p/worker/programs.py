@@ -85,14 +85,23 @@ _STEAM_FOLDERS: Final = (
 _STEAM_LIBRARY: Final = re.compile(r'"path"\s+"(.+)"')
 
 
+class DeviceAnswer(Struct, frozen=True):
+    """All devices that a Blender has listed. `renderer` names the card that drew a test picture."""
+
+    devices: RenderDevices
+    renderer: str = ""
+
+
 class BlenderProgram(Struct, frozen=True):
     version: Version
     kind: BlenderKind
     argv: tuple[str, ...]
     path: str  # This is only shown to people; `argv` starts the program.
-    devices: RenderDevices | None = None  # None until `blender/devices` has probed this Blender.
+    # The devices that the farm may use; None until `blender/devices` has probed this Blender.
+    devices: RenderDevices | None = None
     # None until probed, or if Blender has no choice of back end.
     drawing: DrawingSetup | None = None
+    answer: DeviceAnswer | None = None
 
     @property
     def may_choose_backend(self) -> bool:
@@ -140,6 +149,7 @@ class Programs(Struct, frozen=True):
     """Whether only system libraries are missing for the embedded Blender."""
     has_store_blender: bool = False
     more: MorePrograms = NO_MORE_PROGRAMS
+    unused_cards: tuple[str, ...] = ()  # This is the machine's setting of the same name.
     # This maps a .blend and its requirement to the commands of Blenders that lacked something.
     unsuitable: dict[tuple[str, BlenderRequirement | None], set[tuple[str, ...]]] = field(
         default_factory=dict
@@ -148,6 +158,8 @@ class Programs(Struct, frozen=True):
     without_optix: set[tuple[str, DeviceNeed]] = field(default_factory=set)
     # For these .blend files, the card had no memory left to denoise.
     denoised_by_processor: set[str] = field(default_factory=set)
+    # Blender has not found the cards with these Vulkan ids, so its list of cards has changed.
+    missing_cards: set[str] = field(default_factory=set)
     # OpenGL has drawn these .blend files after Vulkan had failed.
     without_vulkan: set[str] = field(default_factory=set)
     # In these jobs, until their next requeuing, a Blender has ended while it computed frame keys.

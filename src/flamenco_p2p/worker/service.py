@@ -32,6 +32,7 @@ from flamenco_p2p.system.background import background
 from flamenco_p2p.system.tools import user_and_host
 from flamenco_p2p.worker import capacity
 from flamenco_p2p.worker.blender import devices
+from flamenco_p2p.worker.blender.card_use import card_names, with_usable_cards
 from flamenco_p2p.worker.commands import CommandFailed
 from flamenco_p2p.worker.commands.blender import early_command_line
 from flamenco_p2p.worker.commands.context import with_task_rights
@@ -136,11 +137,16 @@ class WorkerService:
         return None if blender is None else blender.ask
 
     def apply_settings(self) -> None:
-        """Follow a change of `config`: the name, and when this machine renders for others."""
+        """Follow a change of `config`: the name, the cards, and when it renders for others."""
         if self._worker is not None:
             self._worker.rename(self.config.name)
+            if (programs := self._as_set(self._worker.programs)) != self._worker.programs:
+                self._worker.update_programs(programs)
             self._worker.giving_way.settings = use_settings(self.config)
             self._worker.giving_way.look_soon()
+
+    def _as_set(self, programs: Programs) -> Programs:
+        return with_usable_cards(programs, self.config.unused_cards)
 
     def meet_new_manager(self) -> None:
         if self._worker is not None:
@@ -150,6 +156,11 @@ class WorkerService:
     def found_programs(self) -> Programs | None:
         """The programs for the next task; None before the worker has started."""
         return None if self._worker is None else self._worker.programs
+
+    @property
+    def card_names(self) -> list[str]:
+        """The graphics cards that people can keep out of the farm, as far as they are known."""
+        return [] if self._worker is None else card_names(self._worker.programs)
 
     @property
     def has_ended(self) -> bool:
@@ -174,7 +185,7 @@ class WorkerService:
             programs = replace(self._worker.programs, more=more)
         else:
             programs = await find_programs(self.config.blenders, more)
-            programs = await devices.ask_for_devices(programs)
+            programs = self._as_set(await devices.ask_for_devices(programs))
         if self.programs.done():
             self.programs = asyncio.get_running_loop().create_future()
             self.programs.set_result(programs)
@@ -201,10 +212,15 @@ class WorkerService:
             await self._worker.stop()
         await self._ended.wait()
 
+    async def _find_programs(self, more: MorePrograms) -> Programs:
+        programs = await find_programs(self.config.blenders, more)
+        # A Blender that renders before its cards are known takes all of them.
+        return await devices.ask_for_devices(programs) if self.config.unused_cards else programs
+
     async def _run_worker(self) -> State:
         more = self.more_programs
         async with asyncio.TaskGroup() as searching:
-            self._search = search = searching.create_task(find_programs(self.config.blenders, more))
+            self._search = search = searching.create_task(self._find_programs(more))
             if self._stopping:  # `stop` was called before there was a search to cancel.
                 search.cancel()
         if search.cancelled():
@@ -219,7 +235,7 @@ class WorkerService:
             return State.OFFLINE
         if more != self.more_programs:
             return await self._run_worker()
-        score = self.config.oom_score_adjust
+        programs, score = self._as_set(programs), self.config.oom_score_adjust
         sensor = PresenceSensor()
         options = WorkerOptions(
             client_url=self._url,
@@ -259,9 +275,10 @@ async def _ask_for_devices(programs: Programs, worker: WorkerLoop) -> None:
     """Ask the Blenders what they can render with, and follow their preferences from then on."""
 
     def tell_worker(asked: Programs, answered: Programs) -> None:
+        unused = worker.programs.unused_cards
         # If the worker's programs were replaced meanwhile, this answer is outdated.
-        if answered != asked and worker.programs is asked:
-            worker.update_programs(answered)
+        if answered != asked and worker.programs == with_usable_cards(asked, unused):
+            worker.update_programs(with_usable_cards(answered, unused))
 
     if not all(one.devices is not None and one.devices.eevee for one in programs.blenders):
         tell_worker(programs, await devices.ask_for_devices(programs))

@@ -170,6 +170,7 @@ def test_compose_accepts_the_lines_for_graphics_cards(compose: Path, tmp_path: P
     switched_on = re.sub(r"(?m)^    # (?=[a-z_]+:| )", "    ", COMPOSE_FILE.read_text())
     (file := tmp_path / "compose.yaml").write_text(switched_on)
     node = yaml.safe_load(run(str(compose), "--file", str(file), "config"))["services"]["node"]
+    assert node["runtime"] == "nvidia"
     assert node["deploy"]["resources"]["reservations"]["devices"][0]["driver"] == "nvidia"
     assert "/dev/kfd" in [one["source"] for one in node["devices"]]
 

@@ -14,7 +14,7 @@ from msgspec import structs
 from flamenco_p2p.in_blender.protocol.lines import DEVICES
 from flamenco_p2p.system.hardware import GraphicsDrivers
 from flamenco_p2p.worker.blender import devices
-from flamenco_p2p.worker.programs import find_blenders
+from flamenco_p2p.worker.programs import DeviceAnswer, find_blenders
 from tests.integration.farm.studio import (
     copy_known_blenders,
     patiently,
@@ -49,7 +49,9 @@ def blender(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     drivers = GraphicsDrivers(may_render=True, identity="test")
     monkeypatch.setattr(devices, "graphics_drivers", lambda: drivers)
     for other in others:  # with new drivers they would be asked again, which takes seconds
-        devices._cache_answer(other, drivers, structs.replace(other.devices, cards=()))
+        devices._cache_answer(
+            other, drivers, DeviceAnswer(structs.replace(other.devices, cards=()))
+        )
     (tmp_path / "cards.py").write_text(CARDS)
     path = tmp_path / "blender"
     path.write_text(
@@ -85,3 +87,9 @@ def test_a_scene_for_gpus_is_rendered_by_the_card_that_blender_has_listed(
             return [card["name"] for one in known for card in one.get("cards", ())]
 
         patiently(lambda: cards() == ["Test Card"])
+
+        (node,) = farm.own("/cluster")["nodes"]
+        settings = f"/api/p2p/v1/nodes/{node['id']}/settings"
+        saved = farm.ask("PUT", settings, {"unused_cards": ["Test Card"]}).says(200)
+        assert json.loads(saved.body)["cards"] == ["Test Card"]
+        patiently(lambda: cards() == [])

@@ -102,9 +102,11 @@ def test_on_windows_the_registry_knows_cards_and_their_memory(
 
 
 @pytest.mark.linux
-def test_the_memory_of_a_card_with_amds_driver_is_found_by_its_address(tmp_path: Path) -> None:
+def test_the_memory_of_a_card_with_amds_driver_is_found_by_either_id(tmp_path: Path) -> None:
     card = add_card(tmp_path, "0000:03:00.0", AMD)
     (card / "mem_info_vram_total").write_text(f"{16 << 30}\n")
     assert card_memory_mib("AMD Radeon", "HIP_AMD Radeon_0000:03:00", tmp_path) == 16 << 10
     assert card_memory_mib("AMD Radeon", "HIP_AMD Radeon_0000:04:00", tmp_path) == 0
+    assert card_memory_mib("AMD Radeon", "1002/2204/0", tmp_path) == 16 << 10
+    assert card_memory_mib("AMD Radeon", "1002/220/0", tmp_path) == 0
     assert card_memory_mib("Apple M3", "METAL_Apple M3", tmp_path) == 0

@@ -19,7 +19,7 @@ from ..protocol import lines
 from ..scene import compositor, grease_pencil
 from ..scene.sequencer import all_strips
 from ..tables.engines import DRAWING_ENGINES, OPTIX_DENOISER_NUMBER
-from .device_list import card_name, cards_of_type, cycles_preferences, has_drawn_on_card
+from .device_list import cards_of_type, cycles_preferences, has_drawn_on_card
 
 _FIRST_WITH_OSL_ON_OPTIX = (3, 5)
 
@@ -153,7 +153,8 @@ def _enable_cards(kind: str, names: list[str], number: str) -> list[str]:
 
     `names` and `number` choose among the cards, as `use_best_device` describes.
     """
-    used = [card for card in cards_of_type(kind) if not names or card_name(card) in names]
+    cards = cards_of_type(kind)
+    used = [name for name in cards if not names or name in names]
     if number and used:
         used = [used[int(number) % len(used)]]
     preferences = cycles_preferences()
@@ -164,9 +165,9 @@ def _enable_cards(kind: str, names: list[str], number: str) -> list[str]:
     except TypeError:  # this Blender was built without that type
         return []
     for device in preferences.devices:
-        device.use = device.type == kind and device.id in {card.id for card in used}
+        device.use = device.type == kind and device.id in {cards[name].id for name in used}
     # Cycles' own count also knows reasons of later versions to leave out a card.
-    return [card_name(card) for card in used] if preferences.get_num_gpu_devices() else []
+    return used if preferences.get_num_gpu_devices() else []
 
 
 def is_drawn(scene: Any) -> bool:

@@ -10,7 +10,7 @@ import bpy
 
 from ..console import print_lines
 from ..protocol import lines
-from ..protocol.devices import Card, DeviceFacts, Drawer
+from ..protocol.devices import Card, DeviceFacts, Drawer, numbered
 
 _BUILD_OPTIONS = ("ALEMBIC", "CYCLES", "OPENVDB", "USD")
 _SOFTWARE_RENDERERS = ("llvmpipe", "softpipe", "swiftshader", "software", "basic render")
@@ -27,12 +27,14 @@ def list_devices(types: str, features: str) -> None:
     outdated: dict[str, str] = {}
     for kind in filter(None, types.split(",")):
         cards += [
-            {"type": kind, "name": card_name(card), "id": card.id} for card in cards_of_type(kind)
+            {"type": kind, "name": name, "id": card.id}
+            for name, card in cards_of_type(kind).items()
         ]
-        if names := [card_name(card) for card in cards_of_type(kind, usable=False)]:
+        if names := cards_of_type(kind, usable=False):
             outdated |= dict.fromkeys(names, _needed_driver(kind))
     print_answer({"cards": cards, "outdated": outdated})
-    print_answer({"eevee": _drawing_device()})
+    eevee = _drawing_device()
+    print_answer({"eevee": eevee, "renderer": renderer_name() if eevee == "gpu" else ""})
 
 
 def print_answer(answer: DeviceFacts) -> None:
@@ -60,8 +62,8 @@ def cycles_preferences() -> Any:
     return None if addon is None else addon.preferences
 
 
-def cards_of_type(kind: str, *, usable: bool = True) -> list[Any]:
-    """Return the cards of a type; none if this Blender does not know the type.
+def cards_of_type(kind: str, *, usable: bool = True) -> dict[str, Any]:
+    """Return the cards of a type by their names; none if this Blender does not know the type.
 
     Since 5.3, Cycles also lists those whose driver is too old, but leaves them out when it renders.
     """
@@ -69,9 +71,15 @@ def cards_of_type(kind: str, *, usable: bool = True) -> list[Any]:
     try:
         found = [] if preferences is None else preferences.get_devices_for_type(kind)
     except (RuntimeError, TypeError, ValueError):
-        return []
-    cards = (device for device in found if device.type == kind)
-    return [card for card in cards if getattr(card, "meets_driver_requirement", True) == usable]
+        return {}
+    cards = [
+        card
+        for card in found
+        if card.type == kind and getattr(card, "meets_driver_requirement", True) == usable
+    ]
+    # Cycles marks the cards that also show the desktop.
+    names = numbered(str(card.name).removesuffix(" (Display)") for card in cards)
+    return dict(zip(names, cards, strict=True))
 
 
 def _needed_driver(kind: str) -> str:
@@ -89,11 +97,6 @@ def _needed_driver(kind: str) -> str:
         call.kwargs.get("text", "") for call in layout.mock_calls if call[0].endswith("label")
     ]
     return str(labels[0]) if labels else ""
-
-
-def card_name(card: Any) -> str:
-    """Return a card's own name: Cycles marks cards that also show the desktop."""
-    return str(card.name).removesuffix(" (Display)")
 
 
 def _drawing_device() -> Drawer:
@@ -130,10 +133,15 @@ def has_drawn_on_card() -> bool:
 
 
 def _named_drawer() -> Drawer:
-    """Return what has drawn, by its name. Blender must have drawn before."""
+    return "cpu" if is_software(renderer_name()) else "gpu"
+
+
+def renderer_name() -> str:
+    """Return the name of the device that has drawn. Blender must have drawn before."""
     import gpu
 
-    return "cpu" if is_software(gpu.platform.renderer_get()) else "gpu"
+    name = str(gpu.platform.renderer_get())
+    return str(gpu.platform.vendor_get()) if name == "Metal API" else name
 
 
 def is_software(renderer: str) -> bool:

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import bpy
 
-from ..protocol.devices import VulkanCard
-from .device_list import is_software, print_answer
+from ..protocol.devices import VulkanCard, numbered
+from .device_list import is_software, print_answer, renderer_name
 
 
 def list_drawing_setup() -> None:
@@ -20,14 +20,18 @@ def list_drawing_setup() -> None:
     if system.gpu_backend != "VULKAN" or not hasattr(gpu.platform, "devices_get"):
         return
     gpu.init()
+    listed = gpu.platform.devices_get()
+    # Blender only tells the name of its card. Among equal cards, its preferences decide.
+    equal = [card.identifier for card in listed if card.name == renderer_name()]
+    default = [one for one in equal if one == system.gpu_preferred_device] or equal[:1]
     cards = [
         VulkanCard(
             id=card.identifier,
-            name=card.name,
+            name=name,
             is_software=is_software(card.name),
-            is_preferred=card.identifier == system.gpu_preferred_device,
+            is_default=card.identifier in default,
         )
-        for card in gpu.platform.devices_get()
+        for name, card in zip(numbered(card.name for card in listed), listed, strict=True)
     ]
     if gpu.platform.backend_type_get() == "VULKAN":  # else Blender has fallen back to OpenGL
         print_answer({"vulkan_cards": cards})

@@ -24,7 +24,6 @@ from flamenco_p2p.data_folder import cache_folder
 from flamenco_p2p.farm.devices import (
     CARD_TYPES,
     FEATURES,
-    NO_DEVICE_NEED,
     OPTIX,
     OPTIX_DENOISER,
     OSL,
@@ -37,7 +36,7 @@ from flamenco_p2p.farm.devices import (
 from flamenco_p2p.farm.notices import Notice, errors
 from flamenco_p2p.in_blender import calls, loader
 from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.in_blender.protocol.devices import Card, DeviceFacts, VulkanCard
+from flamenco_p2p.in_blender.protocol.devices import Card, DeviceFacts, VulkanCard, model_of
 from flamenco_p2p.in_blender.protocol.lines import DEVICES
 from flamenco_p2p.rules.errors import quote_error
 from flamenco_p2p.system import hardware, resources
@@ -46,9 +45,11 @@ from flamenco_p2p.system.hardware import GraphicsDrivers, card_memory_mib, graph
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender import drawing
+from flamenco_p2p.worker.blender.card_use import with_usable_cards
 from flamenco_p2p.worker.blender.drawing import DrawingCard, DrawingSetup
 from flamenco_p2p.worker.programs import (
     BlenderProgram,
+    DeviceAnswer,
     Programs,
     program_identity,
 )
@@ -63,9 +64,6 @@ _ANSWER_LIMIT_S: Final = 120.0
 _NO_DISPLAY: Final = re.compile(
     r"No OpenGL vendor detected|Unable to open a display|epoxy_get_proc"
 )
-_ONE_CARD: Final = (
-    "It uses only one card. To use all, choose Vulkan in Blender's Preferences > System."
-)
 # Boot times that differ by less count as the same boot, as setting the clock shifts the boot time.
 _CLOCK_CHANGES_S: Final = 60.0
 
@@ -76,20 +74,20 @@ class _CachedAnswer(msgspec.Struct, frozen=True):
     If the probe found a problem, `boot_s` is the machine's boot time, so a reboot probes again.
     """
 
-    devices: RenderDevices
+    answer: DeviceAnswer
     boot_s: float = 0.0
 
 
-def known_devices(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevices | None:
+def _known_answer(blender: BlenderProgram, drivers: GraphicsDrivers) -> DeviceAnswer | None:
     """Return what a Blender can render with; None if it must be asked. Blocks briefly."""
     try:
         content = _cache_file(blender, drivers).read_bytes()
-        answer = msgspec.json.decode(content, type=_CachedAnswer)
+        cached = msgspec.json.decode(content, type=_CachedAnswer)
     except (OSError, msgspec.DecodeError):
         return None
     # A cached problem only holds until a reboot, which may have repaired a driver.
-    is_valid = not answer.boot_s or abs(answer.boot_s - psutil.boot_time()) < _CLOCK_CHANGES_S
-    return answer.devices if is_valid else None
+    is_valid = not cached.boot_s or abs(cached.boot_s - psutil.boot_time()) < _CLOCK_CHANGES_S
+    return cached.answer if is_valid else None
 
 
 async def with_known_devices(programs: Programs) -> Programs:
@@ -97,9 +95,9 @@ async def with_known_devices(programs: Programs) -> Programs:
 
     def find() -> Programs:
         drivers = graphics_drivers()
-        without = None if drivers.may_render else RenderDevices()
-        answers = [known_devices(one, drivers) or without for one in programs.blenders]
-        return _with_devices(programs, answers)
+        without = None if drivers.may_render else DeviceAnswer(RenderDevices())
+        answers = [_known_answer(one, drivers) or without for one in programs.blenders]
+        return _with_answers(programs, answers)
 
     return await asyncio.to_thread(find)
 
@@ -110,7 +108,7 @@ async def ask_for_devices(programs: Programs) -> Programs:
     drivers = await asyncio.to_thread(graphics_drivers)
     answers = []
     for blender in programs.blenders:  # They are probed one at a time, as they share the cards.
-        known = await asyncio.to_thread(known_devices, blender, drivers)
+        known = await asyncio.to_thread(_known_answer, blender, drivers)
         if known is None:
             try:
                 known = await _ask(blender, drivers)
@@ -118,31 +116,22 @@ async def ask_for_devices(programs: Programs) -> Programs:
             except Exception as error:
                 # The farm waits to learn the devices, so even a failed search must give a result.
                 log.exception("asking %s for graphics cards failed", blender.path)
-                known = RenderDevices(problem=f"Looking for graphics cards failed: {error!r}")
+                problem = f"Looking for graphics cards failed: {error!r}"
+                known = DeviceAnswer(RenderDevices(problem=problem))
         answers.append(known)
-    return _with_devices(programs, answers)
+    return _with_answers(programs, answers)
 
 
 async def with_drawing_setups(programs: Programs) -> Programs:
-    """Add each Blender's back end and cards for drawing, asking anew if its preferences changed."""
-    blenders = []
+    """Add each Blender's back end and cards for drawing, asking anew if these have changed."""
+    blenders, missing = [], {*programs.missing_cards}
+    programs.missing_cards.clear()
     for blender in programs.blenders:
         is_due = blender.may_choose_backend
-        is_due = is_due and not await asyncio.to_thread(_is_current, blender.drawing)
-        setup = await _drawing_setup(blender) if is_due else blender.drawing
-        blenders.append(_with_advice(structs.replace(blender, drawing=setup)))
-    return structs.replace(programs, blenders=tuple(blenders))
-
-
-def _with_advice(blender: BlenderProgram) -> BlenderProgram:
-    """Return the Blender with a hint for people if Vulkan would let EEVEE use more cards."""
-    devices, setup = blender.devices, blender.drawing
-    if devices is None or setup is None or devices.eevee is not Drawing.GPU:
-        return blender
-    has_choice = blender.version[:2] >= drawing.FIRST_WITH_CARD_CHOICE
-    has_more = len(devices.cards_for(NO_DEVICE_NEED)) > 1 and setup.backend == drawing.OPENGL
-    advice = _ONE_CARD if has_choice and has_more else ""
-    return structs.replace(blender, devices=structs.replace(devices, eevee_problem=advice))
+        is_due = is_due and not await asyncio.to_thread(_is_current, blender.drawing, missing)
+        setup = await _drawing_setup(blender, missing) if is_due else blender.drawing
+        blenders.append(structs.replace(blender, drawing=setup))
+    return with_usable_cards(structs.replace(programs, blenders=tuple(blenders)))
 
 
 def device_choice(
@@ -182,8 +171,11 @@ def without_optix(programs: Programs) -> Programs:
         cards = tuple(card for card in devices.cards if card.type != OPTIX)
         return structs.replace(devices, cards=cards)
 
-    answers = [one.devices and others(one.devices) for one in programs.blenders]
-    return _with_devices(programs, answers)
+    blenders = (
+        structs.replace(one, devices=one.devices and others(one.devices))
+        for one in programs.blenders
+    )
+    return structs.replace(programs, blenders=tuple(blenders))
 
 
 def fallback_after_failure(
@@ -224,13 +216,13 @@ def missing_device(
     return None
 
 
-def _with_devices(programs: Programs, answers: Sequence[RenderDevices | None]) -> Programs:
+def _with_answers(programs: Programs, answers: Sequence[DeviceAnswer | None]) -> Programs:
     blenders = zip(programs.blenders, answers, strict=True)
-    probed = (_with_advice(structs.replace(one, devices=answer)) for one, answer in blenders)
-    return structs.replace(programs, blenders=tuple(probed))
+    probed = (structs.replace(one, devices=None, answer=answer) for one, answer in blenders)
+    return with_usable_cards(structs.replace(programs, blenders=tuple(probed)))
 
 
-async def _ask(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevices:
+async def _ask(blender: BlenderProgram, drivers: GraphicsDrivers) -> DeviceAnswer:
     types = ",".join(CARD_TYPES) if drivers.may_render else ""
     call = call_arguments(calls.list_devices, types, ",".join(FEATURES))
     options = drawing.drawing_arguments(
@@ -240,10 +232,11 @@ async def _ask(blender: BlenderProgram, drivers: GraphicsDrivers) -> RenderDevic
     if "cards" in facts and facts.get("eevee", "none") == "none" and drawing.VULKAN in options:
         opengl = (*blender.argv, drawing.BACKEND_OPTION, drawing.OPENGL)
         facts, lines, status = await _run((*opengl, "-b", "--factory-startup", *call))
-    return await asyncio.to_thread(_evaluate, facts, lines, status)
+    devices = await asyncio.to_thread(_evaluate, facts, lines, status)
+    return DeviceAnswer(devices, facts.get("renderer", ""))
 
 
-async def _drawing_setup(blender: BlenderProgram) -> DrawingSetup:
+async def _drawing_setup(blender: BlenderProgram, missing_cards: set[str]) -> DrawingSetup:
     """Return a Blender's setup from the cache, or else ask it with its machine's preferences."""
     try:
         drivers = await asyncio.to_thread(graphics_drivers)
@@ -251,7 +244,7 @@ async def _drawing_setup(blender: BlenderProgram) -> DrawingSetup:
     except OSError:  # The Blender's file is gone.
         return DrawingSetup()
     known = await asyncio.to_thread(read_json, file, DrawingSetup)
-    if known is not None and await asyncio.to_thread(_is_current, known):
+    if known is not None and await asyncio.to_thread(_is_current, known, missing_cards):
         return known
     facts, _, _ = await _run((*blender.argv, "-b", *call_arguments(calls.list_drawing_setup)))
     setup = await asyncio.to_thread(_evaluate_setup, facts)
@@ -266,14 +259,16 @@ def _evaluate_setup(facts: DeviceFacts) -> DrawingSetup:
     cards = [DrawingCard(**card, memory_mib=size) for card, size in sizes]
     return DrawingSetup(
         backend=facts.get("backend", ""),
-        cards=drawing.usable_cards(cards),
+        listed=tuple(cards),
         preferences=preferences,
         preferences_ns=_saved_ns(preferences),
     )
 
 
-def _is_current(setup: DrawingSetup | None) -> bool:
-    return setup is not None and setup.preferences_ns == _saved_ns(setup.preferences)
+def _is_current(setup: DrawingSetup | None, missing_cards: set[str]) -> bool:
+    if setup is None or any(card.id in missing_cards for card in setup.listed):
+        return False
+    return setup.preferences_ns == _saved_ns(setup.preferences)
 
 
 def _saved_ns(path: str) -> int:
@@ -349,19 +344,15 @@ def _memory_mib(cards: Sequence[Card | VulkanCard]) -> list[int]:
     if psutil.MACOS:  # On a Mac, the card uses the machine's main memory.
         return [resources.MEMORY_BYTES >> 20] * len(cards)
     known = {card.name: card.memory_bytes for card in hardware.graphics()} if cards else {}
-    return [
-        (known.get(card["name"]) or 0) >> 20 or card_memory_mib(card["name"], card["id"])
-        for card in cards
-    ]
+    models = ((model_of(card["name"]), card["id"]) for card in cards)
+    return [(known.get(name) or 0) >> 20 or card_memory_mib(name, id_) for name, id_ in models]
 
 
-def _cache_answer(
-    blender: BlenderProgram, drivers: GraphicsDrivers, devices: RenderDevices
-) -> None:
-    has_failed = bool(devices.problem or devices.eevee_problem)
-    answer = _CachedAnswer(devices, psutil.boot_time() if has_failed else 0.0)
+def _cache_answer(blender: BlenderProgram, drivers: GraphicsDrivers, answer: DeviceAnswer) -> None:
+    has_failed = bool(answer.devices.problem or answer.devices.eevee_problem)
+    cached = _CachedAnswer(answer, psutil.boot_time() if has_failed else 0.0)
     with suppress(OSError):
-        _save_in_cache(_cache_file(blender, drivers), answer)
+        _save_in_cache(_cache_file(blender, drivers), cached)
 
 
 def _save_in_cache(file: Path, answer: _CachedAnswer | DrawingSetup) -> None:

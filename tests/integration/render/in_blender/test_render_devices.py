@@ -35,7 +35,7 @@ import bpy, _cycles, cycles.engine
 
 def available_devices(kind):
     cards = {cards!r}.get(kind, ())
-    listed = [*((name, kind, kind + name) for name in cards), ("CPU", "CPU", "CPU")]
+    listed = [(name, kind, kind + str(at)) for at, name in enumerate(cards)] + [("CPU",) * 3]
     # The last two, since 5.3: its driver is new enough; it has DLSS.
     return [(*one, *[False] * 4, True, one[0] != "Old", False) for one in listed]
 
@@ -118,6 +118,15 @@ async def test_the_remembered_answer_decides_which_cards_are_tried(
     program = replace(program, devices=RenderDevices(cards=(card,)))
     both = {"CUDA": ["Big", "Small"], "HIP": ["Other"]}
     assert (await device_used(program, gpu_scene, tmp_path, both))[0] == "HIP Other"
+
+
+async def test_one_of_two_equal_cards_can_be_chosen(
+    program: BlenderProgram, gpu_scene: Path, tmp_path: Path
+) -> None:
+    program = replace(
+        program, devices=RenderDevices(cards=(GraphicsCard(type="CUDA", name="A #2"),))
+    )
+    assert (await device_used(program, gpu_scene, tmp_path, {"CUDA": ["A", "A"]}))[0] == "CUDA A"
 
 
 async def test_a_scene_set_to_cpu_gets_the_processor(

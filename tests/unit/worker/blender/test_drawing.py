@@ -15,6 +15,7 @@ from flamenco_p2p.worker.blender.drawing import (
     DrawingCard,
     DrawingSetup,
     drawing_arguments,
+    missing_card,
     usable_cards,
 )
 from flamenco_p2p.worker.programs import Programs
@@ -28,23 +29,35 @@ from tests.unit.worker.blender.test_devices import (
 
 LARGE = DrawingCard("10de/2684/1", "NVIDIA GeForce RTX 4090", 24564)
 SMALL = DrawingCard("10de/2504/0", "NVIDIA GeForce RTX 3060", 12288)
-BUILT_IN = DrawingCard("1002/164e/2", "AMD Radeon(TM) Graphics", 512)
+OLD = DrawingCard("10de/128b/4", "NVIDIA GeForce GT 710", 2048)
+RADEON = DrawingCard("1002/744c/5", "AMD Radeon RX 7900 XTX (RADV NAVI31)", 24560)
+BUILT_IN = DrawingCard("1002/150e/2", "AMD Radeon(TM) 890M Graphics", 16384)
 SOFTWARE = DrawingCard("10005/0/3", "llvmpipe", is_software=True)
 
 
+def twin(card: DrawingCard) -> DrawingCard:
+    return card._replace(id=f"{card.id}1", name=f"{card.name} #2")
+
+
 @pytest.mark.parametrize(
-    ("cards", "used"),
+    ("default", "others", "unused", "used"),
     [
-        pytest.param([SMALL], [], id="one card"),
-        pytest.param([SMALL, LARGE], [LARGE, SMALL], id="two cards"),
-        pytest.param([SMALL._replace(is_preferred=True), LARGE], [SMALL, LARGE], id="a preference"),
-        pytest.param([SOFTWARE, BUILT_IN, SMALL], [SMALL], id="graphics in the processor"),
-        pytest.param([BUILT_IN, LARGE._replace(memory_mib=0)], [], id="no known memory"),
-        pytest.param([SOFTWARE, SOFTWARE._replace(id="x")], [SOFTWARE, ("x",)], id="twins"),
+        pytest.param(SMALL, [], [], [], id="one card"),
+        pytest.param(SMALL, [LARGE, OLD], [], [SMALL, LARGE], id="several cards"),
+        pytest.param(SMALL, [SOFTWARE, BUILT_IN], [], [SMALL], id="much memory in the processor"),
+        pytest.param(RADEON, [BUILT_IN], [], [RADEON], id="the same maker in the processor"),
+        pytest.param(RADEON, [LARGE], [], [RADEON], id="another maker"),
+        pytest.param(OLD, [SOFTWARE, twin(OLD)], [], [OLD, twin(OLD)], id="twins"),
+        pytest.param(SMALL, [BUILT_IN, LARGE], [SMALL.name], [LARGE], id="the default kept out"),
+        pytest.param(SMALL, [twin(SMALL)], [SMALL.name], [twin(SMALL)], id="one twin kept out"),
+        pytest.param(SMALL, [SOFTWARE], [SMALL.name], [], id="only software left"),
     ],
 )
-def test_the_best_card_comes_first_and_weak_ones_stay_out(cards: list, used: list) -> None:
-    assert usable_cards(cards) == tuple(one[0] for one in used)
+def test_blenders_own_card_comes_first_and_weak_or_foreign_ones_stay_out(
+    default: DrawingCard, others: list, unused: list, used: list
+) -> None:
+    cards = [*others, default._replace(is_default=True)]
+    assert usable_cards(cards, unused) == tuple(one.id for one in used)
 
 
 def test_only_factory_settings_need_to_be_told_the_back_end() -> None:
@@ -84,6 +97,29 @@ async def test_blender_is_asked_again_only_after_its_preferences_have_changed(
     assert (first.blenders[0].drawing.backend, starts(tmp_path)) == ("vulkan", 1)
     choose(tmp_path, "opengl")
     assert (await devices.with_drawing_setups(first)).blenders[0].drawing.backend == "opengl"
+
+
+@pytest.mark.linux
+async def test_blender_is_asked_again_after_it_has_missed_its_card(tmp_path: Path) -> None:
+    def list_cards(*ids: str) -> None:
+        cards = [
+            {"id": one, "name": "RTX", "is_software": False, "is_default": one == ids[0]}
+            for one in ids
+        ]
+        facts = {"backend": "vulkan", "preferences": "unsaved", "vulkan_cards": cards}
+        (tmp_path / "userpref.blend").write_text(f"{DEVICES}{json.dumps(facts)}\n")
+
+    programs = blender_with_preferences(tmp_path, "vulkan")
+    list_cards("10de/2684/0", "10de/2684/1")
+    programs = await devices.with_drawing_setups(programs)
+    list_cards("10de/2684/1", "10de/2684/2")
+    warning = (
+        "00:00.912  ghost.context    | WARNING Requested Vulkan GPU '10de/2684/0' is unavailable "
+        "or unsupported. Falling back to the saved GPU preference."
+    )
+    programs.missing_cards.add(missing_card(warning))
+    programs = await devices.with_drawing_setups(programs)
+    assert programs.blenders[0].drawing.cards == ("10de/2684/1", "10de/2684/2")
 
 
 @pytest.mark.linux
