@@ -48,6 +48,9 @@ RUN echo '{"file_format_version": "1.0.0", "ICD": {"library_path": "libEGL_nvidi
 ENV NVIDIA_DRIVER_CAPABILITIES=compute,utility,graphics
 USER 1000:1000
 ENV PATH=/opt/farm/bin:$PATH HOME=/data FLAMENCO_P2P_DATA_DIR=/data/node
+# The drivers keep compiled kernels and shaders in the volume. OptiX would use /var/tmp, and Mesa
+# the home that /etc/passwd names, which other users than 1000 lack.
+ENV XDG_CACHE_HOME=/data/.cache OPTIX_CACHE_PATH=/data/.cache/optix
 # The node takes another port if its own is in use, and notes its address in this file.
 HEALTHCHECK --interval=30s --timeout=15s --start-period=2m \
   CMD curl --fail --silent --show-error --max-time 10 --noproxy '*' \

@@ -43,7 +43,7 @@ SAFE = {
         "rules/errors.py: _MESSAGES", "store/database.py: str(error)",
         "worker/tasks/task_files.py: FileNotFoundError",
         "submit/job_settings.py: has no attribute", "wire/json.py: reason",
-        "worker/blender/devices.py: _NO_DISPLAY",
+        "worker/blender/devices.py: _NO_DISPLAY", "in_blender/rendering/progress.py: LOADS_KERNELS",
         "blender_addon/core/processes.py: _LIBRARY_FAILED",
         "in_blender/pictures/conversion.py", "in_blender/ranges/range_merging.py: _NOISY",
         "in_blender/scripts/script_reads.py: warning.message",

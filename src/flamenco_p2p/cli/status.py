@@ -134,6 +134,9 @@ async def _collect_status(farm: FarmClient) -> AnyJson:
     failed = select(await farm.jobs({"status": "failed", **newest}), Job, _is_recent)
     waiting = await farm.jobs({"status": "queued,active", **newest})
     tested = select(await farm.jobs({"status": "paused", **newest}), Job, _waits_for_approval)
+    running = (await farm.call(routes.FETCH_RUNNING)).tasks if waiting else []
+    compiling = {one.job_id for one in running if one.compiles}
+    held_up = select(waiting, Job, lambda job: job.id in compiling or _waits_unexplained(job))
     away = sorted(select(listed, WorkerSummary, summary.presence_line), key=_silent_first)
     return {
         "version": await farm.version(),
@@ -148,7 +151,7 @@ async def _collect_status(farm: FarmClient) -> AnyJson:
         "unavailable_workers": away[:_MAX_SHOWN],
         "waiting_jobs": [
             job | {"why": await summary.why_waiting(farm, as_record(job, Job).id)}
-            for job in _one_per_set(select(waiting, Job, _waits_unexplained))[-_MAX_EXPLAINED:]
+            for job in _one_per_set(held_up)[-_MAX_EXPLAINED:]
         ],
         "failed_jobs": _one_per_set(select(failed, Job, _needs_attention))[:_MAX_SHOWN],
         "stuck_jobs": _one_per_set(select(waiting, Job, _needs_attention))[:_MAX_SHOWN],

@@ -17,6 +17,7 @@ from flamenco_p2p.farm.folders import FolderContents
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.job_views import Action, ActionKind, JobView, Severity, Topic
+from flamenco_p2p.farm.notices.jobs import COMPILING
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.farm.workers import MachineState
@@ -142,6 +143,10 @@ async def why_waiting(farm: FarmClient, job: str) -> str:
     with suppress(FarmSaid):  # the job is gone
         return waiting_text(await job_details(farm, job))
     return ""
+
+
+def is_compiling(job: Job) -> bool:
+    return any(one.code in COMPILING.values() for one in view_of(job).notices)
 
 
 def offers_speed_up(job: Job) -> bool:

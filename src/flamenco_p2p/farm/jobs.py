@@ -374,16 +374,22 @@ class Task(Struct, frozen=True, kw_only=True):
     repeats_test: bool = False  # it was requeued for `Cause.TEST_REPEATED`
 
 
+KERNELS: Final = "kernels"
+SHADERS: Final = "shaders"
+
+
 class FrameProgress(Struct, frozen=True):
     """How far a worker is with a frame: `done` of 1, and how long the rest takes, if known.
 
     `is_evaluating`: whether Blender evaluates the frames on which it depends. It is only set when
-    that begins or ends, and then `done` is unknown.
+    that begins or ends, and then `done` is unknown. `compiles`: what the frame waits for, "kernels"
+    or "shaders"; the next progress ends that.
     """
 
     done: float
     left_s: int | None = None
     is_evaluating: bool | UnsetType = UNSET
+    compiles: str | UnsetType = UNSET
 
 
 class Attempt(Struct, frozen=True, kw_only=True):

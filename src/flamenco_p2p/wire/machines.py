@@ -239,7 +239,8 @@ class RunningTask(Struct, frozen=True, kw_only=True, omit_defaults=True):
     `ran_s`: seconds since it started. `silent_s`: seconds since it last reported anything.
     `usual_s`: how long a step usually takes in this job, if known. `stuck`: why somebody should
     look at the task, in a sentence. `is_repetition`: another worker has the task, or has done it.
-    `is_evaluating`: Blender first evaluates earlier frames, on which its frame depends.
+    `is_evaluating`: Blender first evaluates earlier frames, on which its frame depends. `compiles`:
+    "kernels" or "shaders", while the frame waits for them.
     """
 
     task_id: str
@@ -256,6 +257,7 @@ class RunningTask(Struct, frozen=True, kw_only=True, omit_defaults=True):
     stuck: str = ""
     is_repetition: bool = False
     is_evaluating: bool = False
+    compiles: str = ""
 
 
 class RunningTasks(Struct, frozen=True, kw_only=True):

@@ -41,6 +41,9 @@ from flamenco_p2p.system.own_folders import delete_tree, mark_folder
 
 log = logging.getLogger(__name__)
 
+_DRIVER_CACHES: Final = {"CUDA_CACHE_MAXSIZE": str(4 << 30)}
+"""NVIDIA's driver drops kernels that took minutes to compile once its cache is full."""
+
 GRACE_S: Final = 0.3
 """Time for a cancelled program to end by itself before it is killed."""
 
@@ -93,7 +96,7 @@ async def run(
     Raises `CannotStart`.
     """
     async with scratch_variables() as variables:
-        env = {**(os.environ if env is None else env), **variables}
+        env = {**_DRIVER_CACHES, **(os.environ if env is None else env), **variables}
         stdin = subprocess.DEVNULL if on_stdin is None else subprocess.PIPE
         try:
             _, child = await asyncio.get_running_loop().subprocess_exec(

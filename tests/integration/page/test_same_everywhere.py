@@ -133,6 +133,7 @@ NOTICES = {
     "submit A; A paused": ["waits-paused"],
     "submit A; anna begins": [],
     "submit A; anna begins; anna evaluates": ["evaluating"],
+    "submit A; anna begins; anna compiles": ["compiling-kernels"],
     "submit A; anna begins; anna sleeps": ["waits-not-awake"],
     "submit A 1-30; anna spoils render-11-20": ["error"],
     "submit A 1-10; anna begins; anna finishes Dark.; anna works": [""],
@@ -141,6 +142,9 @@ NOTICES = {
     "set S 2; member a; member b; anna spoils render-1-10": ["error"],
     "set S 2; member a; a paused; test b; anna works": ["to-approve"],
 }
+
+
+PREPARATIONS = {"evaluates": {"is_evaluating": True}, "compiles": {"compiles": "kernels"}}
 
 
 @pytest.fixture(scope="module")
@@ -222,8 +226,8 @@ class Events:
         worker = self._workers[name]
         if what == "begins":
             self._tasks[name] = worker.gets()["uuid"]
-        elif what in ("did", "evaluates"):
-            frame = {} if steps else {"frame": {"done": 0, "is_evaluating": True}}
+        elif what in ("did", *PREPARATIONS):
+            frame = {} if steps else {"frame": {"done": 0, **PREPARATIONS[what]}}
             worker.report(self._tasks[name], steps_completed=int(steps or 0), **frame).says(204)
         elif what == "finishes":
             remarks = [steps] if steps else []

@@ -184,7 +184,9 @@ def running() -> None:
             duration(one.ran_s),
             duration(one.usual_s) if one.usual_s else "",
             duration(one.silent_s),
-            one.stuck or ("evaluates earlier frames first" if one.is_evaluating else ""),
+            one.stuck
+            or (one.compiles and f"compiles {one.compiles}")
+            or ("evaluates earlier frames first" if one.is_evaluating else ""),
         )
         for one in call_for_result(routes.FETCH_RUNNING).tasks
     ]

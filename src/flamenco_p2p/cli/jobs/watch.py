@@ -12,6 +12,7 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.jobs.progress import FAILED_STATUSES, Display, JobProgress, TaskFailure
 from flamenco_p2p.cli.output import print_note
 from flamenco_p2p.cli.summary import (
+    is_compiling,
     notice_lines,
     offers_speed_up,
     presence_line,
@@ -158,7 +159,7 @@ class _Watcher:
         if job.state not in (JobStatus.QUEUED, JobState.WAITING):
             self._busy_s = clock.steady_s()
         is_waiting = clock.steady_s() - self._busy_s > _WAIT_NOTICE_AFTER_S
-        is_waiting |= job.state == JobState.APPROVAL
+        is_waiting |= job.state == JobState.APPROVAL or is_compiling(details)
         self._display.notice(waiting_text(details) if is_waiting else "")
         await self._report_absences(farm, details)
         due = details.summary.deadline

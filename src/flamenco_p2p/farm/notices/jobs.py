@@ -5,6 +5,7 @@ from __future__ import annotations
 from flamenco_p2p.farm.notices.table import row
 
 _WAITS, _FAILS = "jobs#why-does-my-job-wait", "jobs#when-frames-fail"
+_FIRST_FRAME = "rendering#a-slow-first-frame"
 _RESULTS, _FASTER = "files#how-results-arrive", "jobs#make-a-job-faster"
 _UNDELIVERED = "{files} not delivered yet"
 _STALL_REMEDY = (
@@ -45,6 +46,19 @@ EVALUATING = row(
     "Blender first evaluates the earlier frames on which {frames} may depend.",
     section="rendering#frames-that-depend-on-earlier-ones",
 )  # fmt: skip
+COMPILING = {
+    "kernels": row(
+        "compiling-kernels", "Cycles compiles kernels on {machines}",
+        "Cycles compiles kernels on {machines}. This can take several minutes, but only the first "
+        "time for each graphics card, driver and Blender.", section=_FIRST_FRAME,
+    ),
+    "shaders": row(
+        "compiling-shaders", "EEVEE compiles shaders on {machines}",
+        "EEVEE compiles shaders and loads the scene on {machines}. Later frames start sooner.",
+        section=_FIRST_FRAME,
+    ),
+}  # fmt: skip
+"""By `FrameProgress.compiles`."""
 MAKING_VIDEO = row("making-video", "Making the video", section="blender#get-a-video")
 MAKING_FINAL_VIDEO = row(
     "making-final-video", "Making the final video", section="blender#get-a-video"

@@ -36,6 +36,7 @@ from .batches import Batch
 from .command_line import CommandLine
 from .frame_sequence import FrameSequence
 from .missing_images import reporting_sequence_gaps
+from .progress import print_progress
 from .render_calls import skips_existing
 from .set_timer import timing_set
 from .shared_files import FileStates, files_on_disk, opened_files
@@ -46,10 +47,8 @@ if TYPE_CHECKING:
     from ..kept_scene.keeper import SceneKeeper
     from ..raw_passes.frame_passes import FramePasses
 
-_PROGRESS_EVERY_S = 1.0
 _LONGEST_KEYS_S = 30.0  # a finished frame waits for them
 _LONGEST_KEYS_IN_BATCH_S = 3.0  # the node ends a batch with a long frame
-_progress_printed_s = 0.0
 
 
 class RenderSession:
@@ -113,8 +112,7 @@ class RenderSession:
             request["checkout"],
             request["output_rules"],
         )
-        if bpy.app.version >= (4, 0) and _print_progress not in bpy.app.handlers.render_stats:
-            bpy.app.handlers.render_stats.append(_print_progress)
+        print_progress()
         previews.previews_all = request["previews_all"]
         previews.are_allowed = not request["in_safe_mode"]
         if request["image"] is not None:
@@ -416,20 +414,6 @@ def _claims_files(scene: Any) -> bool:
     It then leaves a placeholder for other Blenders, or looks where a script points at the start.
     """
     return scene.render.use_placeholder or not all(map(is_ours, bpy.app.handlers.render_init))
-
-
-def _print_progress(text: str | None, _: Any = None) -> None:
-    """Print the frame's progress and time; older Blenders than 5 do so themselves."""
-    global _progress_printed_s
-    now_s = time.monotonic()
-    if text and text.startswith("Time: "):
-        # Blender logs the time only for its command line's frames; with `bpy`, `command_line` does.
-        is_logged = any(word.startswith(("--log", "--debug")) for word in sys.argv)
-        if bpy.app.version >= (5, 0) and bpy.app.binary_path and not is_logged:
-            print_lines(text)
-    elif text and now_s - _progress_printed_s >= _PROGRESS_EVERY_S:
-        _progress_printed_s = now_s
-        print_lines(lines.PROGRESS + text)
 
 
 def _open(arguments: Sequence[str]) -> None:

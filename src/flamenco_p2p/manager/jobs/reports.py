@@ -133,6 +133,7 @@ class JobReports(ManagerPart):
         return structs.replace(
             facts,
             evaluating=sum(bool(one and one.is_evaluating) for one in frames),
+            compiling=self._compiling(job.id),
             warnings=job.warnings,
             remarks=await self._remarks(job, videos),
             holds=hold_summary(job, *copies, summary.total if summary.noun == "frame" else 0),
@@ -151,6 +152,11 @@ class JobReports(ManagerPart):
         absent = self._live_state.absent
         return [one for one in leases if one.suspended_ms is None and one.worker not in absent]
 
+    def _compiling(self, job: JobId) -> dict[str, str]:
+        workers = self._live_state.workers
+        waiting = (one for one in self._running(job) if one.compiles and one.worker in workers)
+        return {workers[one.worker].name: one.compiles for one in waiting}
+
     def _only_frame(self, job: Job) -> FrameProgress | None:
         """Return the progress of a job's frame if exactly one task is running; otherwise None.
 
@@ -160,7 +166,7 @@ class JobReports(ManagerPart):
         if len(leases) != 1 or (job.spec.type == IMAGE_JOB_TYPE and not job.undivided):
             return None
         frame = leases[0].frame if self._running(job.id) else None
-        return frame if frame and frame.is_evaluating is UNSET else None
+        return frame if frame and frame.is_evaluating is UNSET and not frame.compiles else None
 
     async def _remarks(self, job: Job, videos: JobVideos) -> list[Notice]:
         # Nothing is said about a missed deadline once a final video was requested, since that video

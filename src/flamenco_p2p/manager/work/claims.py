@@ -38,6 +38,7 @@ from flamenco_p2p.farm.kept_scenes import SceneOrder
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S
+from flamenco_p2p.rules.jobs.estimates import MAX_COMPILING_MS
 from flamenco_p2p.rules.plan.runs import BlenderId, Position
 from flamenco_p2p.wire.tasks import TaskUpdate
 
@@ -155,6 +156,12 @@ class Claim(Struct, eq=False):
         self.last_report_ms = clock.now_ms()
         self.started_ms = self.last_report_ms - self.steps_ms
         self.frame, self.suspended_ms, self.unseen_ms = None, None, 0
+
+    @property
+    def compiles(self) -> str:
+        """What Blender is compiling for the frame, or ""; see `FrameProgress`."""
+        is_recent = clock.now_ms() - self.frame_ms < MAX_COMPILING_MS
+        return (self.frame.compiles or "") if self.frame and is_recent else ""
 
     def note_report(self, update: TaskUpdate) -> None:
         """Restart the timeouts after a worker's report.

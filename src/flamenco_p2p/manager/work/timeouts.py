@@ -81,6 +81,14 @@ class TaskTimeouts(ManagerPart):
         if job is not None and not has_usual_time(job, lease.role):
             usual_ms = 0
         is_evaluating = bool(lease.frame and lease.frame.is_evaluating)
+        stuck = estimates.suspicious_reason(
+            steps_done=lease.steps_done,
+            # While Blender evaluates earlier frames to reach this one, the run time is ignored, as
+            # there is no usual duration to compare it with.
+            ran_ms=0 if is_evaluating else lease.seen_run_ms(now_ms),
+            silent_ms=silent_ms,
+            usual_ms=usual_ms,
+        )
         return RunningTask(
             task_id=format_task_id(lease.task),
             job_id=format_id(lease.task.job),
@@ -94,19 +102,13 @@ class TaskTimeouts(ManagerPart):
             silent_s=silent_ms / 1000,
             usual_s=usual_ms / 1000,
             is_evaluating=is_evaluating,
-            stuck=estimates.suspicious_reason(
-                steps_done=lease.steps_done,
-                # While Blender evaluates earlier frames to reach this one, the run time is ignored,
-                # as there is no usual duration to compare it with.
-                ran_ms=0 if is_evaluating else lease.seen_run_ms(now_ms),
-                silent_ms=silent_ms,
-                usual_ms=usual_ms,
-            ),
+            compiles=lease.compiles,
+            stuck="" if lease.compiles else stuck,
         )
 
     async def end_stalled(self, now_ms: int) -> None:
         for lease in self._running_leases() if self._settings.now.freeze_factor else ():
-            if now_ms - lease.last_progress_ms < estimates.MIN_STALLED_MS:
+            if lease.compiles or now_ms - lease.last_progress_ms < estimates.MIN_STALLED_MS:
                 continue  # The task cannot have stalled yet, so the database is not read.
             found = await self._reads.task(lease.task)
             durations = await self._history.task_durations(found[1], found[0].type) if found else []

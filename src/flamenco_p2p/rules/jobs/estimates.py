@@ -44,6 +44,8 @@ MIN_FINISHED_TASKS: Final = 3
 MINUTE_MS: Final = 60_000
 MIN_SUSPICIOUS_MS: Final = 2 * MINUTE_MS
 MIN_STALLED_MS: Final = 10 * MINUTE_MS
+MAX_COMPILING_MS: Final = 60 * MINUTE_MS
+"""Blender is silent while it compiles kernels or shaders. After this long, it may hang."""
 SILENT_FACTOR: Final = 3
 SLOW_FACTOR: Final = 5
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence, Set
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from typing import Any, Final
 
 from msgspec import Struct, json
@@ -106,6 +106,7 @@ class JobFacts(Struct, frozen=True, kw_only=True):
     is_failing: bool = False  # True if the job's last attempts have all failed.
     # The number of frames for which Blender is first evaluating earlier frames.
     evaluating: int = 0
+    compiling: Mapping[str, str] = {}  # What Blender is compiling, by the name of its machine.
     warnings: Sequence[Notice] | None = None  # With None, only the number of warnings is shown.
     remarks: Sequence[Notice] = ()
     holds: HoldSummary | None = None
@@ -314,11 +315,20 @@ def _for_machines(kind: ActionKind, verb: str, some: Sequence[WorkerEligibility]
     return Action(kind, f"{verb} {whom}", workers=tuple(format_id(one.id) for one in some))
 
 
-def _prospects(facts: JobFacts) -> Iterator[JobNotice]:
-    summary = facts.summary
+def _preparations(facts: JobFacts) -> Iterator[JobNotice]:
+    """Yield what the job's Blenders do before they can render their frames."""
+    for what, code in codes.COMPILING.items():
+        if names := sorted(name for name, one in facts.compiling.items() if one == what):
+            notice = Notice(code, {"machines": ", ".join(names)})
+            yield shown(notice, Topic.WAITING, Severity.INFO)
     if count := facts.evaluating:
         frames = "a frame" if count == 1 else f"{count} frames"
         yield shown(Notice(codes.EVALUATING, {"frames": frames}), Topic.OTHER, Severity.INFO)
+
+
+def _prospects(facts: JobFacts) -> Iterator[JobNotice]:
+    summary = facts.summary
+    yield from _preparations(facts)
     has_frames = summary.state is JobState.RENDERING and 0 < summary.total <= summary.done
     if has_frames and json.decode(facts.job.spec.settings).get("fps"):
         is_final = is_last_task(facts.job, facts.videos)

@@ -13,7 +13,7 @@ import { runAction } from '../lib/farm/actions.js';
 import { polledGet, request } from '../lib/farm/api.js';
 import { farm } from '../lib/farm/farm.js';
 import { guard, html, keyed, repeat } from '../vendor/lit-html.js';
-import { MACHINE_ACTIONS, PENDING_ACTIONS, ROLES, END_PROBATION, activityOf, addressOf, changeTags, frameText, isPending, listMachines, lossIfNow, lostWork, machineDetails, managerMark, recentLoads, stateOf, taskDuration, taskNames, workOf } from '../lib/machines/machines.js';
+import { MACHINE_ACTIONS, PENDING_ACTIONS, ROLES, END_PROBATION, activityOf, addressOf, changeTags, frameText, isPending, listMachines, lossIfNow, lostWork, machineDetails, managerMark, preparation, recentLoads, stateOf, taskDuration, taskNames, workOf } from '../lib/machines/machines.js';
 import { fetchTimeline, historyOf } from '../lib/machines/machine-history.js';
 import { Component, row, withCode } from '../lib/component.js';
 import { isOnNodesMachine, route } from '../lib/browser/route.js';
@@ -71,7 +71,7 @@ function currentTask(worker, details) {
   const picture = details?.pictures.find((/** @type {any} */ one) => one.worker_id === worker.id);
   return html`<a class="at-work" href=${`/jobs/${work.job_id}?task=${taskNumber(work.task_id ?? '')}`}>
     ${thumbnail(picture, picture ? `Frame ${picture.frame}, the newest one of this machine` : '')}<span><strong>${farm.jobs.get(work.job_id)?.name}</strong><br>
-    <span class="small dim">${taskNames(work)}${(work.steps_total ?? 0) > 1 ? `, ${work.steps_completed ?? 0} of ${counted(work.steps_total ?? 0, 'frame')}` : ''}${frameText(work) ? `, ${(work.steps_total ?? 0) > 1 && !work.frame?.is_evaluating ? 'this frame ' : ''}${frameText(work)}` : ''}</span></span></a>`;
+    <span class="small dim">${taskNames(work)}${(work.steps_total ?? 0) > 1 ? `, ${work.steps_completed ?? 0} of ${counted(work.steps_total ?? 0, 'frame')}` : ''}${frameText(work) ? `, ${(work.steps_total ?? 0) > 1 && !preparation(work) ? 'this frame ' : ''}${frameText(work)}` : ''}</span></span></a>`;
 }
 
 const NO_BLENDER = 'None works. Install it there, from blender.org. Or unpack a portable one on any machine with the same system: the farm copies it.';

@@ -25,7 +25,6 @@ CARD_OPTION: Final = "--gpu-device"
 _LEAST_MEMORY_MIB: Final = 4000
 # These report the main memory that is reserved for them, which may be more than any card has.
 _BUILT_INTO_PROCESSOR: Final = re.compile(r"Radeon.* (?:\d{3}M|Graphics)\b")
-_MISSING_CARD: Final = re.compile(r"Requested Vulkan GPU '(.+)' is unavailable")
 
 
 class DrawingCard(NamedTuple):
@@ -91,14 +90,6 @@ def usable_cards(cards: Sequence[DrawingCard], unused: Collection[str] = ()) -> 
         and (not one.is_weak or model_of(one.name) == model_of(best.name))
     ]
     return tuple(one.id for one in (best, *further))
-
-
-def missing_card(line: str) -> str | None:
-    """Return the id of the card that Blender was told to use, if the line says that it is gone.
-
-    Blender then goes on with its default card.
-    """
-    return found[1] if (found := _MISSING_CARD.search(line)) else None
 
 
 def drawing_arguments(

@@ -17,7 +17,7 @@ from typing import Any, Final
 from msgspec import Struct
 
 from flamenco_p2p.farm.devices import DENOISER, FEATURES, OPTIX_DENOISER
-from flamenco_p2p.farm.jobs import FrameProgress
+from flamenco_p2p.farm.jobs import KERNELS, SHADERS, FrameProgress
 from flamenco_p2p.farm.notices import Notice, errors, remarks, said
 from flamenco_p2p.in_blender.protocol import lines
 from flamenco_p2p.rules.errors import error_in, is_out_of_memory, quote_error
@@ -35,6 +35,7 @@ _APPENDED: Final = re.compile(_LINE_PREFIX + r"(?:Video a|A)ppend frame ")
 _NOTHING_TO_DO: Final = re.compile(r"No frames rendered, skipped to not overwrite")
 _STATISTICS: Final = re.compile(_LINE_PREFIX + f"Fra:|^{lines.PROGRESS}")
 _CARD_TYPE: Final = re.compile(rf"^{lines.RENDERS_WITH}(\w+): ")
+_MISSING_CARD: Final = re.compile(r"Requested Vulkan GPU '(.+)' is unavailable")
 _SAMPLES: Final = re.compile(r"(?:Sample|Rendering) (\d+) ?/ ?(\d+)")
 _SAMPLE_TIME: Final = re.compile(r"Time: ?((?:[0-9]+:)*[0-9]+\.?[0-9]*) .*\| Sample [0-9]")
 _TILES: Final = re.compile(r"Rendered (\d+)/(\d+) Tiles")
@@ -139,11 +140,12 @@ class BlenderOutput:
         self._in_traceback = False
         self._exception = "Python named no error."
         self._card_type = ""
+        self._is_compiling = False
         self._last_lines: deque[str] = deque(maxlen=_LINES_KEPT)
 
     def parse_line(self, line: str) -> ParsedLine:
         if _STATISTICS.search(line):
-            return ParsedLine(progress=_parse_progress(line))
+            return ParsedLine(progress=self._progress_in(line))
         if saved := _SAVED.search(line):
             self._written += 1
             if self.failure_reasons():
@@ -173,6 +175,13 @@ class BlenderOutput:
         else:
             return self._parse_message(line)
         return ParsedLine()
+
+    def _progress_in(self, statistics: str) -> FrameProgress | None:
+        was_compiling, compiles = self._is_compiling, _compiled_in(statistics)
+        self._is_compiling = bool(compiles)
+        if compiles:
+            return FrameProgress(0.0, compiles=compiles)
+        return _parse_progress(statistics) or (FrameProgress(0.0) if was_compiling else None)
 
     def _parse_message(self, line: str) -> ParsedLine:
         if not _ROUTINE.match(line):
@@ -262,6 +271,16 @@ class BlenderOutput:
         return None
 
 
+def _compiled_in(statistics: str) -> str:
+    """Return what Blender may have to compile in the step that a line announces, or "".
+
+    Cycles announces its kernels in each frame, so only the time until the next line tells.
+    """
+    if lines.LOADS_KERNELS in statistics:
+        return KERNELS
+    return SHADERS if lines.COMPILES_SHADERS in statistics else ""
+
+
 def _parse_progress(line: str) -> FrameProgress | None:
     samples, tiles = _SAMPLES.search(line), _TILES.search(line)
     if samples is None and tiles is None:
@@ -271,6 +290,14 @@ def _parse_progress(line: str) -> FrameProgress | None:
         done = (int(tiles[1]) + (done if done < 1 else 0)) / max(1, int(tiles[2]))
     left = _REMAINING.search(line)
     return FrameProgress(min(1.0, done), None if left is None else round(_seconds(left[1])))
+
+
+def missing_card(line: str) -> str | None:
+    """Return the id of the card that Blender was told to draw with, if the line says it is gone.
+
+    Blender then goes on with its default card.
+    """
+    return found[1] if (found := _MISSING_CARD.search(line)) else None
 
 
 def may_lack_card_memory(line: str) -> bool:

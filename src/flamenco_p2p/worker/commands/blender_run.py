@@ -40,7 +40,7 @@ from flamenco_p2p.rules.frames.kept import COMPARED_FOLDER
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.worker import process
-from flamenco_p2p.worker.blender import drawing, frame_files, output_parser
+from flamenco_p2p.worker.blender import frame_files, output_parser
 from flamenco_p2p.worker.blender.asked_frames import AskedFrames
 from flamenco_p2p.worker.blender.frame_sources import FrameSources
 from flamenco_p2p.worker.blender.kept_check import differs_from_earlier
@@ -518,7 +518,7 @@ class BlenderRun:
         context = self._context
         context.denoises_on_card |= line == lines.DENOISES_ON_CARD
         context.draws |= line == lines.DRAWS
-        if card := drawing.missing_card(line):
+        if card := output_parser.missing_card(line):
             context.programs.missing_cards.add(card)
         if line == lines.KEEPS_SCENE:
             context.programs.keeps_scene.setdefault(context.job_id, True)

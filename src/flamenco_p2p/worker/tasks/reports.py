@@ -193,11 +193,11 @@ class TaskReports:
         self._changed.set()
 
     def frame_progress(self, progress: FrameProgress) -> None:
-        self._frame = progress
-        # When Blender begins or ends evaluating earlier frames, wake the sender in any case, since
-        # no further progress may follow.
-        if steady_s() >= self._frame_due or progress.is_evaluating is not UNSET:
+        if progress.compiles:  # With filled caches, this is over before it is due.
+            self._frame_due = steady_s() + _FRAME_DELAY_S
+        if self._frame is None:  # Otherwise the sender already waits until a report is due.
             self._changed.set()
+        self._frame = progress
 
     def close(self) -> None:
         """Stop `send_pending`. What is still unsent goes out with the task's final report."""
@@ -241,6 +241,9 @@ class TaskReports:
         if frame.is_evaluating is not UNSET:
             activity = "Evaluating earlier frames" if frame.is_evaluating else "Rendering a frame"
         body: dict[str, object] = {"activity": activity, "frame": frame}
+        if frame.compiles:
+            activity = f"Compiling {frame.compiles}"
+            body |= {"activity": activity, "log": f"{activity}, which can take minutes.\n"}
         # Repeat the number of completed steps: after a split of the farm, the manager may be new.
         if self._steps_sent:
             body["steps_completed"] = self._steps_sent

@@ -365,6 +365,16 @@ async def test_a_long_frame_tells_how_far_it_is(
     assert 0 <= context.progress[0].done < 1
 
 
+@pytest.mark.each_wheel
+async def test_the_wait_for_kernels_is_told_with_its_end(
+    scenes: Path, context: RecordingContext, tmp_path: Path
+) -> None:
+    command = render(scenes / "animated" / "scene.blend", tmp_path, 1)
+    await run_command("blender-render", command, context)
+    told = [one.compiles or "" for one in context.progress]
+    assert (told[:2], told[-1]) == (["kernels", ""], "")
+
+
 async def test_a_texture_that_one_frame_misses_is_reported_for_this_frame_only(
     forked_embedded: BlenderProgram, tmp_path: Path
 ) -> None:

@@ -184,6 +184,20 @@ async def test_a_task_that_evaluates_earlier_frames_is_not_listed_as_stuck(farm:
         assert bool(shown.stuck) != is_evaluating
 
 
+async def test_a_task_that_compiles_kernels_may_be_silent_for_an_hour(farm: SmallFarm) -> None:
+    anna, lease = await busy_worker(farm)
+    update = TaskUpdate(frame=FrameProgress(0.0, compiles="kernels"))
+    await farm.manager.dispatch.report(anna, lease.task, update)
+    timeouts = farm.manager.task_timeouts
+    lease.frame_ms = lease.last_progress_ms = clock.now_ms() - 59 * MINUTE_MS
+    await timeouts.end_stalled(clock.now_ms())
+    [shown] = await timeouts.running_tasks(clock.now_ms())
+    assert (shown.compiles, shown.stuck) == ("kernels", "")
+    lease.frame_ms -= 2 * MINUTE_MS
+    await timeouts.end_stalled(clock.now_ms())
+    assert "stalled" in await activity(farm, lease.task)
+
+
 async def test_a_first_frame_that_samples_is_not_listed_as_stuck(farm: SmallFarm) -> None:
     anna, lease = await busy_worker(farm, finished=0)
     lease.started_ms = lease.last_progress_ms = clock.now_ms() - 11 * MINUTE_MS

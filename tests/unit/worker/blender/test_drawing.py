@@ -15,9 +15,9 @@ from flamenco_p2p.worker.blender.drawing import (
     DrawingCard,
     DrawingSetup,
     drawing_arguments,
-    missing_card,
     usable_cards,
 )
+from flamenco_p2p.worker.blender.output_parser import missing_card
 from flamenco_p2p.worker.programs import Programs
 from tests.unit.worker.blender.test_devices import (
     CARDS,

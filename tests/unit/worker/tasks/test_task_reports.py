@@ -122,6 +122,24 @@ async def test_the_progress_of_a_long_frame_is_reported_now_and_then(
         pump.cancel()
 
 
+async def test_compiling_is_only_reported_if_it_lasts(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(task_reports, "_FRAME_DELAY_S", 0.01)
+    outbox = FakeOutbox()
+    reports = TaskReports("task-1", None, outbox.send, outbox.send_or_drop)
+    compiling, done = FrameProgress(0.0, compiles="kernels"), FrameProgress(0.0)
+    async with asyncio.TaskGroup() as tasks:
+        pump = tasks.create_task(reports.send_pending())
+        for steps, activity in (
+            ([compiling, done], "0% of a frame"),
+            ([compiling], "Compiling kernels"),
+            ([done], "0% of a frame"),
+        ):
+            for progress in steps:
+                reports.frame_progress(progress)
+            assert (await outbox.next())["activity"] == activity
+        pump.cancel()
+
+
 async def test_of_a_flood_of_lines_the_farm_gets_the_beginning_samples_and_the_end(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

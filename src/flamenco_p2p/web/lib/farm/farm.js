@@ -30,7 +30,7 @@ import { publish } from './topics.js';
  * }} Worker
  * @typedef {{
  *   worker_id: string, job_id?: string, task_id?: string, name?: string, steps_completed?: number,
- *   role?: string, frames?: string, steps_total?: number, since?: string, heard?: string, frame?: {done: number, left_s?: number | null, is_evaluating?: boolean}, frame_at?: string, others?: Work[], held?: boolean
+ *   role?: string, frames?: string, steps_total?: number, since?: string, heard?: string, frame?: {done: number, left_s?: number | null, is_evaluating?: boolean, compiles?: string}, frame_at?: string, others?: Work[], held?: boolean
  * }} Work
  * @typedef {{id: string, name: string, description?: string}} Tag
  * @typedef {{job_id: string, frame: number, task: number, at: number}} Thumbnail

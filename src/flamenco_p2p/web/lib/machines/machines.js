@@ -93,7 +93,7 @@ export function activityOf({ worker, node }) {
   const pendingText = pending ? [pending.is_lazy && work ? `finishes this ${isOneFrame(work) ? 'frame' : 'work'}, then` : 'now', PENDING_TEXT[pending.status] ?? pending.status].join(' ') : '';
   if (statusOf(worker) === 'offline' && worker.status === 'offline') return { state: worker.last_seen ? `off, stopped at ${formatTime(Date.parse(worker.last_seen))}` : 'off' };
   if (isGone(worker) || work?.held) return { state: presenceText(worker) };
-  if (work && worker.status === 'awake') return { doing: [pendingText, `${job?.name ?? ''} · ${taskNames(work)}`].filter(Boolean).join(': ') + (frameText(work) ? `, ${(work.steps_total ?? 0) > 1 && !isEvaluating(work) ? 'this frame ' : ''}${frameText(work)}` : '') };
+  if (work && worker.status === 'awake') return { doing: [pendingText, `${job?.name ?? ''} · ${taskNames(work)}`].filter(Boolean).join(': ') + (frameText(work) ? `, ${(work.steps_total ?? 0) > 1 && !preparation(work) ? 'this frame ' : ''}${frameText(work)}` : '') };
   if (pendingText) return { doing: pendingText };
   if (!['awake', 'failing'].includes(statusOf(worker))) return { state: presenceText(worker) };
   return { doing: worker.availability?.is_asleep ? '' : worker.availability?.reason };
@@ -164,19 +164,23 @@ export function interruption(work) {
  * @param {import('../farm/farm.js').Work | undefined} work
  */
 export function frameProgress(work) {
-  if (!work?.frame || 'is_evaluating' in work.frame || interruption(work)) return null;
+  if (!work?.frame || 'is_evaluating' in work.frame || work.frame.compiles || interruption(work)) return null;
   const { done, left_s } = work.frame;
   if (!left_s || !work.frame_at) return { done, left: null };
   const left = left_s - Math.max(0, now() - Date.parse(work.frame_at)) / 1000; // reports come only every half minute
   return left > 0 ? { done: 1 - ((1 - done) * left) / left_s, left } : null;
 }
 
-/** Whether Blender evaluates the frames on which that of a task depends. @param {import('../farm/farm.js').Work} work */
-export const isEvaluating = (work) => !!work.frame?.is_evaluating && !interruption(work);
+/** Return what Blender does before it can render the frame of a task; "" if it renders. @param {import('../farm/farm.js').Work | undefined} work */
+export function preparation(work) {
+  if (!work?.frame || interruption(work)) return '';
+  if (work.frame.compiles) return `compiling ${work.frame.compiles}`;
+  return work.frame.is_evaluating ? 'evaluating earlier frames first' : '';
+}
 
 /** Return how far the frame of a task is, such as "43 %, 2 min left"; "" if unknown. @param {import('../farm/farm.js').Work | undefined} work */
 export function frameText(work) {
-  if (work && isEvaluating(work)) return 'evaluating earlier frames first';
+  if (preparation(work)) return preparation(work);
   const progress = frameProgress(work);
   if (!progress) return '';
   return `${Math.floor(100 * progress.done)} %${progress.left ? `, ${formatDuration(Math.ceil(progress.left))} left` : ''}`;
