@@ -21,7 +21,7 @@ from urllib.parse import quote, urlencode, urlsplit
 
 from . import answers
 from .background import ProgressReporter
-from .errors import FarmClosed, NodeUnreachable, NotFound, NotTheNode, RequestRefused
+from .errors import FarmClosed, FarmError, NodeUnreachable, NotFound, NotTheNode, RequestRefused
 from .find_node import Node, own_node
 
 # This must exceed the 10 s for which a node holds a request while the farm has no manager.
@@ -293,6 +293,12 @@ class FarmClient:
             raw = self._json("POST", f"{_P2P}/changed-frames", body, timeout_s=None)
             return answers.read_changed_frames(raw)
         return answers.ChangedFrames()
+
+    def expect_submission(self, blender_version: Sequence[int]) -> None:
+        """Let this machine's node start a Blender for a file that is about to be saved."""
+        body = {"blendfile": "", "saved_by": blender_version[:2]}
+        with suppress(FarmError):  # This only saves time.
+            self._json("POST", f"{_P2P}/expected-submissions", body)
 
     def begin_submission(self, body: Mapping[str, Any], key: str) -> answers.Submission:
         """Start a submission with this machine's node.

@@ -15,6 +15,7 @@ from pathlib import Path
 import bpy
 from bpy.props import BoolProperty, IntProperty, StringProperty
 
+from ..core.background import start_thread
 from ..core.errors import FarmError
 from ..core.formatting import submission_text
 from ..core.growing_image import is_one_image
@@ -200,6 +201,9 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
                     "connects to the farm", current.watch.refresh, submit_again
                 )
             else:
+                if current.client.node.is_here and not self.paused:
+                    expect = partial(current.client.expect_submission, bpy.app.version)
+                    start_thread(expect, "announces a job")
                 # Blender draws nothing while it saves. So this text is drawn first, and a timer
                 # then saves.
                 current.first_step = "Saving the file"

@@ -77,6 +77,8 @@ from flamenco_p2p.wire.json import BadBody
 log = logging.getLogger(__name__)
 
 SCAN_TRIES: Final = 5
+# After this time, the artist may have solved the problems that an early scan has found.
+PROBLEMS_LAST_S: Final = 10.0
 _COMPARING: Final = "Finding the changed frames …"
 
 T = TypeVar("T")
@@ -521,17 +523,18 @@ def _count_tasks(settings: Mapping[str, Any]) -> int | None:
 class EarlyScan(Struct, frozen=True):
     """A scan that was made before the request arrived, of the scene with which the file opens.
 
-    `shared` is the argument that `scan_blend` was given.
+    `shared` is the argument that `scan_blend` was given, and `ended_s` a time of `steady_s`.
     """
 
     shared: Sequence[str] | None
     result: ScanResult
+    ended_s: float
 
     def fits(self, more: Sequence[str], shared: Sequence[str] | None, scene: str | None) -> bool:
         """Return whether a new scan with these arguments would have the same result. Blocks."""
         return (
             not more
-            and not self.result.problems  # The artist may have solved the problems since.
+            and (not self.result.problems or clock.steady_s() - self.ended_s < PROBLEMS_LAST_S)
             and shared == self.shared
             and scene in ("", self.result.scene)
             and all(map(is_unchanged, self.result.files))
@@ -544,6 +547,9 @@ async def prepare(request: wire.ExpectedSubmission, context: SubmissionContext) 
     Returns None if this fails; the submission then reports the problem.
     """
     try:
+        if request.saved_by:  # On Windows, Blender could not replace a file that is open here.
+            await context.start_blender(request.saved_by, NO_DEVICE_NEED)
+            return None
         path, saved_by = await preflight.checked_blend(request.blendfile)
         await context.start_blender(saved_by, NO_DEVICE_NEED)
         if request.only_blender:
@@ -554,7 +560,7 @@ async def prepare(request: wire.ExpectedSubmission, context: SubmissionContext) 
         result = await scan_blend(path, context.folder, shared=folders)
         # The devices that the scene needs may call for another Blender.
         await context.start_blender(saved_by, result.device)
-        return EarlyScan(folders, result)
+        return EarlyScan(folders, result, clock.steady_s())
     except FarmError:
         return None
     except Exception:  # An unexpected file must not stop the node.

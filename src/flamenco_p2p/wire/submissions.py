@@ -118,13 +118,15 @@ class ExpectedSubmission(Struct, frozen=True, kw_only=True):
     """A .blend that will be submitted soon. `blendfile`: its absolute path.
 
     `blender`: the command of the Blender that should read its settings, if any. `only_blender`:
-    start Blender, and leave the rest to a second announcement.
+    start Blender, and leave the rest to a second announcement. `saved_by`: the version of the
+    Blender that is about to save the file, which is then not opened.
     """
 
     blendfile: str
     way: WantedWay = "auto"
     blender: tuple[str, ...] = ()
     only_blender: bool = False
+    saved_by: tuple[int, int] | None = None
 
 
 class SceneQuestion(Struct, frozen=True, kw_only=True):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import os
 import shutil
 from collections.abc import AsyncIterator, Callable
@@ -10,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractAsyncContextManager, nullcontext
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock
 from uuid import uuid4
 
 import msgspec
@@ -18,6 +20,7 @@ from aiohttp import web
 
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.devices import DeviceNeed
+from flamenco_p2p.farm.notices import warnings
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.rules.files.placement import ExpectedJob
@@ -28,6 +31,7 @@ from flamenco_p2p.submit.blend.scan_messages import ScanResult
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.file_upload import OnStored
 from flamenco_p2p.submit.preflight import preflight
+from flamenco_p2p.submit.problems import problem
 from flamenco_p2p.submit.submission_run import SubmissionRun
 from flamenco_p2p.submit.upload_targets import LocalUploadTarget
 from flamenco_p2p.wire.submissions import ExpectedSubmission, PreflightWanted, SubmissionWanted
@@ -220,6 +224,29 @@ async def test_a_scene_is_scanned_once_unless_it_changes_after_its_announcement(
     assert submission_run.view().state == "done"
     assert len(farm.jobs) == 1
     assert len(scans) == (2 if is_saved_again else 1)
+
+
+@pytest.mark.parametrize(("age_s", "counts"), [(-math.inf, True), (module.PROBLEMS_LAST_S, False)])
+async def test_the_problems_of_an_early_scan_count_until_they_may_have_been_solved(
+    submission_run: SubmissionRun, context: SubmissionContext, scene: str,
+    *, age_s: float, counts: bool,
+) -> None:  # fmt: skip
+    early = await module.prepare(ExpectedSubmission(blendfile=scene), context)
+    early.result.problems.append(remark := problem(warnings.AWAITS_ALL))
+    submission_run._preparation = asyncio.get_running_loop().create_future()
+    submission_run._preparation.set_result(
+        msgspec.structs.replace(early, ended_s=early.ended_s - age_s)
+    )
+    await submission_run.run()
+    assert (remark in submission_run.view().problems) == counts
+
+
+async def test_blender_starts_for_a_file_that_is_still_being_saved(
+    context: SubmissionContext,
+) -> None:
+    context = msgspec.structs.replace(context, start_blender=(start := AsyncMock()))
+    await module.prepare(ExpectedSubmission(blendfile="", saved_by=(5, 2)), context)
+    start.assert_awaited_once_with((5, 2), DeviceNeed())
 
 
 @pytest.mark.parametrize("has_new_file", [False, True])
