@@ -32,7 +32,7 @@ from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import LifeCycle
-from flamenco_p2p.farm.ids import JobId, format_id
+from flamenco_p2p.farm.ids import JobId, WorkerId, format_id
 from flamenco_p2p.farm.network_obstacle import NetworkObstacle
 from flamenco_p2p.farm.software import UpdateOrder
 from flamenco_p2p.features.power.service import PowerService
@@ -72,7 +72,9 @@ from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.transfer_service import TransferService, TransferSettings
 
 if TYPE_CHECKING:
+    from flamenco_p2p.worker.programs import Programs
     from flamenco_p2p.worker.service import WorkerService
+    from flamenco_p2p.worker.video.pool import SegmentEncoders
 
 FILE_THREADS = 4
 RETURN_MEMORY_EVERY_S = 30.0
@@ -99,6 +101,7 @@ async def running_node(config: Config, folder: DataFolder) -> AsyncIterator[Runn
         await asyncio.to_thread(import_module, "flamenco_p2p.worker.process")  # hooks need it
         if config.worker:
             await asyncio.to_thread(import_module, "flamenco_p2p.worker.service")
+            await asyncio.to_thread(import_module, "flamenco_p2p.worker.video.ahead")
         node = _Node(config, folder, stack)
         await node.open_cluster()
         await node.open_artifacts()
@@ -419,6 +422,7 @@ class _Node:
             self.worker = WorkerService(
                 self.config, self.folder.path / "worker", self.id, self.server.url,
                 file_provider=transfers.task_files, more_programs=copied,
+                segment_encoders=await self._encode_ahead(),
             )  # fmt: skip
             transfers.disk_cache.retention.unreported_since_s = self.worker.unreported_since_s
             if self.config.temporary:
@@ -430,6 +434,23 @@ class _Node:
             group.create_task((self.temporary or self.worker).run())
             follow = cluster.status.follow_managers(self.worker.meet_new_manager)
             await self.stack.enter_async_context(background(follow))
+
+    async def _encode_ahead(self) -> SegmentEncoders:
+        """Encode previews while their frames are rendered; return the encoders for the worker."""
+        from flamenco_p2p.worker.video.ahead import EncodingAhead
+        from flamenco_p2p.worker.video.pool import SegmentEncoders
+
+        state, encoders = self.management.live_state, SegmentEncoders(self.folder.path)
+
+        def programs_of(worker: WorkerId) -> Programs | None:
+            is_own = state.is_awake(worker) and state.worker(worker).node == self.id
+            return self.worker.found_programs if self.worker and is_own else None
+
+        files = self.management.context.files
+        ahead = EncodingAhead(self.id, files, self.blobs, encoders, programs_of)
+        self.bus.subscribe(ahead.on_event)
+        await self.stack.enter_async_context(background(ahead.run()))
+        return encoders
 
     async def stop(self) -> None:
         """Stop what needs the other parts until its end, and end the requests that wait."""

@@ -33,6 +33,7 @@ SAFE = {
         "worker/commands/blender_run.py: _DENOISED", "worker/blender/pictures.py: lines",
         "worker/commands/context.py: OBSERVED", "blender_addon/core/remote_node.py: NOT_PACKED",
         "worker/blender/frame_sources.py: lines", "worker/blender/staged_files.py: lines",
+        "worker/video/encoders.py: line",
     ),
     "reads the node's requests, which are JSON or one fixed line": (
         "in_blender/rendering/frame_server.py",

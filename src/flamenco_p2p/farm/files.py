@@ -159,6 +159,7 @@ class TaskFolders(Struct, frozen=True, kw_only=True):
     """The absolute paths of `{checkout}` and `{outputs}` on this machine.
 
     `programs_begin`: how the command lines of programs begin that work in these folders.
+    `results`: the results of earlier tasks in `outputs`, by their paths there.
     For a final video, `lost`: the paths of results that no connected machine has;
     `may_lack_retouches`: the results could not be compared with the output folder.
     """
@@ -168,6 +169,7 @@ class TaskFolders(Struct, frozen=True, kw_only=True):
     programs_begin: tuple[str, ...] = ()
     lost: tuple[str, ...] = ()
     may_lack_retouches: bool = False
+    results: dict[str, Blob] = field(default_factory=dict)
 
 
 class TaskFileProvider(Protocol):

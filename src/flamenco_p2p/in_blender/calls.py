@@ -142,6 +142,13 @@ def run_video_request(request_path: str) -> None:
     video_rendering.run_video_request(request_path)
 
 
+def serve_segments() -> None:
+    """Encode segments of previews on request; see `protocol/videos`."""
+    from .video import segments
+
+    segments.serve()
+
+
 def answer_questions(answer_path: str) -> None:
     """Answer the questions of a submission; see `protocol/scenes`."""
     from .submission import scene_questions

@@ -187,6 +187,7 @@ class LocalTaskFiles(TransferPart):
             checkout=str(Path(checkout)),
             outputs=str(Path(outputs)),
             programs_begin=self._workspaces.command_prefix,
+            results=dict(earlier_results),
         )
 
     async def _fetch_inputs(self, request: TaskFilesRequest, on_progress: ReportProgress) -> None:

@@ -12,6 +12,7 @@ from fractions import Fraction
 from itertools import pairwise
 from typing import Final
 
+DEFAULT_NAMES: Final = ("ffmpeg", "ffmpeg.exe")
 H264: Final = "libx264"
 _H264_NAMES: Final = ("h264", H264)
 _CODEC_OPTIONS: Final = ("-c:v", "-codec:v", "-vcodec")
@@ -33,6 +34,9 @@ _COLOUR_FILTER: Final = (
 )
 _COLOUR_TAGS: Final = "-colorspace bt709 -color_primaries {} -color_trc {} -color_range tv"
 """These options repeat what `_COLOUR_FILTER` sets, as FFmpeg 4's encoders ignore those values."""
+
+_SEGMENT_OPTIONS: Final = (*_CODEC_OPTIONS, "-crf", "-preset", "-g", "-pix_fmt", "-r")
+_EVEN_SIZE: Final = ["-vf", "pad=ceil(iw/2)*2:ceil(ih/2)*2"]
 
 # The keys are the codes in a PNG's chunk `cICP`, and the values are FFmpeg's names for them.
 _PRIMARIES: Final = {b"\x09": "bt2020", b"\x0c": "smpte432"}
@@ -70,6 +74,15 @@ def replace_missing_encoder(args: Sequence[str], encoders: Collection[str]) -> l
     )
     other_args = remove_options(args, (*_CODEC_OPTIONS, *_X264_OPTIONS))
     return ["-c:v", name, *encoder_args, *other_args]
+
+
+def suit_segments(args: Sequence[str]) -> bool:
+    """Return whether the arguments are known to treat a part of a video as they treat the whole.
+
+    Other filters may depend on the time, such as a fade or a frame counter.
+    """
+    others = [word for word in remove_options(args, _SEGMENT_OPTIONS) if word != "-y"]
+    return requested_encoder(args) == H264 and others in ([], _EVEN_SIZE)
 
 
 def remove_options(args: Sequence[str], options: Collection[str]) -> list[str]:

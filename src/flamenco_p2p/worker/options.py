@@ -10,6 +10,7 @@ from msgspec import Struct
 from flamenco_p2p.farm.files import TaskFileProvider
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.worker.programs import Programs
+from flamenco_p2p.worker.video.pool import SegmentEncoders
 
 
 class WorkerOptions(Struct, frozen=True, kw_only=True):
@@ -26,6 +27,7 @@ class WorkerOptions(Struct, frozen=True, kw_only=True):
     oom_score_adjust: int | None = None
     # Without a provider, no job files are downloaded.
     file_provider: TaskFileProvider | None = None
+    segment_encoders: SegmentEncoders | None = None  # Without them, videos are made in one piece.
     sensor: PresenceSensor | None = None  # Without a sensor, the worker never gives way to people.
     person: str = ""  # This is USER@HOST of the person who uses this machine.
     started_by_hand: bool = False

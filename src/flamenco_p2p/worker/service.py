@@ -41,6 +41,7 @@ from flamenco_p2p.worker.loop import WorkerLoop
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import Programs, find_programs
 from flamenco_p2p.worker.state_machine import State
+from flamenco_p2p.worker.video.pool import SegmentEncoders
 
 log = logging.getLogger(__name__)
 
@@ -66,6 +67,7 @@ class WorkerService:
     _url: str
     file_provider: TaskFileProvider | None = None
     more_programs: MorePrograms = NO_MORE_PROGRAMS
+    segment_encoders: SegmentEncoders | None = None
 
     def __post_init__(self) -> None:
         self._worker: WorkerLoop | None = None
@@ -250,6 +252,7 @@ class WorkerService:
             once=self.config.once,
             oom_score_adjust=None if score < 0 else score,
             file_provider=self.file_provider,
+            segment_encoders=self.segment_encoders,
             sensor=sensor,
             person=person,
             started_by_hand=self.config.started_by_hand,

@@ -49,6 +49,7 @@ class RecordingContext:
     scene_order: SceneOrder | None = None
     kept_scene: SceneReport | None = None
     file_provider: object = None
+    segment_encoders: object = None
     raw_passes: PassReport = field(default_factory=PassReport)
     holds: HoldReport = field(default_factory=HoldReport)
     stopwatch: TaskStopwatch = field(default_factory=TaskStopwatch)

@@ -1,4 +1,4 @@
-"""The request for a video, which Blender reads from a JSON file."""
+"""The requests for a video, which Blender reads from a JSON file, and for a segment of one."""
 
 from __future__ import annotations
 
@@ -9,6 +9,18 @@ SCENE_SETTINGS = "scene"
 
 FINAL_STEM = "video"
 """Blender names a final video so, with its view and its container's extension."""
+
+READY = "Ready for segments."
+ENCODED = "The segment is encoded."
+
+
+@dataclass(frozen=True)
+class SegmentRequest:
+    """A line of JSON on Blender's stdin. Blender prints `READY` first, and `ENCODED` for each."""
+
+    frames: list[str]
+    per_second: float
+    video: str
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -95,7 +95,7 @@ def run_video_request(request_path: str) -> None:
         scene.camera = camera
         start = request.runs[0][0] if live else 1
         for view, files in views.items():
-            path = _save_video(scene, files, sound, request, start=start, gain=gain, view=view)
+            path = save_video(scene, files, sound, request, start=start, gain=gain, view=view)
             sys.stdout.write(f"{lines.VIDEO}{path}\n")
 
 
@@ -146,7 +146,7 @@ def _frames_of_views(scene: Any, frames: Sequence[str]) -> dict[str, Sequence[st
     return {suffixes[0] if has_suffix and suffixes else "": frames}
 
 
-def _save_video(
+def save_video(
     scene: Any,
     frames: Sequence[str],
     sound: str,
@@ -164,8 +164,7 @@ def _save_video(
     if request.video != SCENE_SETTINGS:
         render.fps = math.ceil(request.per_second - 0.0001)
         render.fps_base = render.fps / request.per_second
-        if not sound or render.image_settings.file_format not in _MOVIES:
-            render.ffmpeg.audio_codec = "AAC" if sound else "NONE"
+        render.ffmpeg.audio_codec = "AAC" if sound else "NONE"
     edit.sequence_editor_clear()
     edit.sequence_editor_create()
     strips = top_strips(edit)
@@ -280,8 +279,8 @@ def _encode(edit: Any, scene: Any, request: VideoRequest, size: list[int], view:
             continue
         if saved != Path(path):
             saved.replace(path)
-        had_format = file_format in _MOVIES or (not container and request.video == SCENE_SETTINGS)
-        if choice is not None and had_format:
+        had_format = file_format in _MOVIES or not container
+        if choice is not None and had_format and request.video == SCENE_SETTINGS:
             sys.stdout.write(f"{lines.REMARK}{_FORMAT_CHANGED.format(choice[1])}\n")
         return path
     raise AssertionError
@@ -291,12 +290,12 @@ def _formats_to_try(
     file_format: str, container: str, request: VideoRequest
 ) -> list[tuple[str, str] | None]:
     """Return pairs of container and codec, the best first. None stands for the scene's own."""
+    if request.video != SCENE_SETTINGS:  # the scene's container need not suit a preview's name
+        return [*_COMMON_FORMATS]
     formats: list[tuple[str, str] | None] = []
-    is_movie = file_format in _MOVIES
-    if is_movie and (container or file_format != "FFMPEG"):
+    if file_format in _MOVIES and (container or file_format != "FFMPEG"):
         formats.append(None)
-    # A scene that saves pictures has any container, which need not suit the name of a preview.
-    if container and (is_movie or request.video == SCENE_SETTINGS):
+    if container:
         formats.append((container, "H264"))
     return [*formats, *_COMMON_FORMATS]
 

@@ -68,6 +68,7 @@ DATA_FOLDER: Final = Names(
     _Row("hooks/commands", rf"running\.json{_PART}"),
     _Row("logs", r"node\.log(\.[0-9]+)?|(last-failure|report|provider|hook-[a-z0-9_-]+)\.txt"),
     _Row("worker", rf"outbox\.sqlite{_SIDE}|(credentials|running)\.json{_PART}"),
+    _Row("worker/segments", rf"{_SHA}\.mp4{_PART}"),
     _Row(r"job-files(/job-[0-9a-f]{4})?"),
     _Row(
         rf"{_JOB}(/logs(/{_SHORT}-[0-9a-f]{{8}})?|/previews|/stills)?",

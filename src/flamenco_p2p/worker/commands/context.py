@@ -47,6 +47,7 @@ from flamenco_p2p.worker.programs import (
     format_version,
 )
 from flamenco_p2p.worker.tasks.slot import Slot, TaskStopwatch
+from flamenco_p2p.worker.video.pool import SegmentEncoders
 
 _SHORT_ESCAPES: Final = dict(zip('"\\\a\b\f\n\r\t\v', '"\\abfnrtv', strict=True))
 
@@ -93,6 +94,7 @@ class TaskSetup(Struct, frozen=True, kw_only=True):
     pass_order: PassOrder | None = None
     scene_order: SceneOrder | None = None
     file_provider: TaskFileProvider | None = None
+    segment_encoders: SegmentEncoders | None = None
     is_repeated: bool = False  # True if the task was requeued, so the farm may show old previews.
     task_id: str = ""
 
@@ -146,7 +148,7 @@ class CommandContext:
         self.stopwatch = stopwatch
         self.hold_order, self.is_repeated = setup.hold_order, setup.is_repeated
         self.pass_order, self.file_provider = setup.pass_order, setup.file_provider
-        self.scene_order = setup.scene_order
+        self.scene_order, self.segment_encoders = setup.scene_order, setup.segment_encoders
         self.holds = HoldReport()  # Commands add what they learn about identical frames.
         self._has_backups = False
         self._staging_name = new_staging_name(setup.task_id)

@@ -4,23 +4,23 @@ from __future__ import annotations
 
 import asyncio
 import fnmatch
-import os
+import math
 import re
 import shutil
 from collections import Counter
-from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
-from glob import glob
+from functools import partial
 from itertools import groupby, pairwise
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 import msgspec
+from PIL import Image
 
 from flamenco_p2p.farm.devices import VIDEOS, DeviceNeed
 from flamenco_p2p.farm.notices import Notice, remarks, said
-from flamenco_p2p.files import partial_files
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
@@ -28,9 +28,7 @@ from flamenco_p2p.in_blender.protocol.lines import REMARK, VIDEO
 from flamenco_p2p.in_blender.protocol.videos import SCENE_SETTINGS, VideoRequest
 from flamenco_p2p.in_blender.results.staging import unstaged
 from flamenco_p2p.rules import shell_words
-from flamenco_p2p.rules.files.file_names import split_number
-from flamenco_p2p.rules.frames.blender_arguments import FrameNames, expected_image_paths
-from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
+from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.jobs import worker_commands
 from flamenco_p2p.system import disk, drives
 from flamenco_p2p.worker import ffmpeg_arguments
@@ -46,37 +44,32 @@ from flamenco_p2p.worker.commands.context import (
     run_logged,
 )
 from flamenco_p2p.worker.commands.video_files import cannot_write, copy_final_video, saving_video
+from flamenco_p2p.worker.commands.video_segments import join_segments
 from flamenco_p2p.worker.programs import NO_FFMPEG
+from flamenco_p2p.worker.video.encoders import Encoder, encoder_for
+from flamenco_p2p.worker.video.frames import (
+    Frame,
+    VideoFrames,
+    ffmpeg_input,
+    find_frames,
+    needs_blender,
+    select_rendered,
+    start_of,
+    with_renamed_frames,
+    with_skipped_frames,
+)
 
-_DEFAULT_NAMES: Final = ("ffmpeg", "ffmpeg.exe")
-_NEEDS_BLENDER: Final = frozenset((".exr", ".hdr", ".dpx", ".cin"))
-_WITH_SOUND: Final = ("-map", "0:v:0", "-map", "1:a:0", "-c:a", "aac", "-b:a", "192k")
+_AAC: Final = ("-c:a", "aac", "-b:a", "192k")
+_WITH_SOUND: Final = ("-map", "0:v:0", "-map", "1:a:0", *_AAC)
 _MAX_OUTPUT_CHARACTERS: Final = 200  # An error quotes this much of FFmpeg's last line.
-_HEADER_BYTES: Final = 1 << 16
 _UNFINISHED: Final = ("Error writing trailer", "Error closing file")
 """After these messages, as on a full disk, FFmpeg 5 still ends as if it had succeeded."""
-
-_PICTURES: Final = (
-    *(".png", ".jpg", ".jpeg", ".tif", ".tiff", ".webp", ".bmp", ".tga", ".jp2", ".j2c"),
-    *(".exr", ".hdr", ".dpx", ".cin", ".rgb"),
-)
-_BRACES: Final = re.compile(r"\{([^{}]*,[^{}]*)\}")
 
 _COLOURS: Final = re.compile(r"bt709|bt470|bt2020|smpte")
 _BLENDER_COLOUR_TAGS: Final = (
     "h264_metadata=video_full_range_flag=0:colour_primaries=1:transfer_characteristics=1"
     ":matrix_coefficients=6"
 )
-
-
-class Frame(NamedTuple):
-    path: str
-    number: int | None
-
-
-class VideoFrames(NamedTuple):
-    found: list[Frame]
-    missing: str = ""  # These are the missing frames, written like "3,7-9".
 
 
 class RenderSource(NamedTuple):
@@ -96,8 +89,9 @@ async def frames_to_video(values: Mapping[str, Any], context: CommandContext) ->
     """
     video = _Video(Parameters("frames-to-video", values), context)
     is_final = values.get(worker_commands.IS_FINAL_PARAMETER) is True
+    encoder = encoder_for(values, context.programs)
     try:
-        await (video.make_final() if is_final else video.make())
+        await (video.make_final() if is_final else video.make(encoder))
     except CommandFailed as error:
         if not is_final and values.get(worker_commands.IS_PREVIEW_PARAMETER) is not True:
             raise
@@ -127,23 +121,27 @@ class _Video:
         self._wants_sound = parameters.flag("sound")
         self._uses_scene_settings = parameters.flag("asTheScene")
 
-    async def make(self) -> None:
+    async def make(self, encoder: Encoder | None) -> None:
+        """Make the video. With an `encoder`, join it from segments if its frames allow that."""
         exe, args = self._program()
         frames = await self._frames()
         async with _temporary_folder(self._context) as folder:
+            sound_track = partial(self._make_sound_track, exe, frames, folder)
+            if encoder and await join_segments(
+                frames, encoder, sound_track, Path(self._output), self._context
+            ):
+                return
             if exe is None or self._uses_scene_settings:
                 await self._make_with_blender(frames, folder)
                 return
             paths = [one.path for one in frames]
             frames, sound = await self._prepare_inputs(frames, folder)
-            names = folder / "frames.txt"
-            await drives.wait(self._pattern, _write_list, names, frames, folder)
-            header = await drives.wait(self._pattern, _start_of, frames[0])
+            files = [one.path for one in frames]
+            source = await drives.wait(self._pattern, ffmpeg_input, files, self._rate, folder)
+            header = await drives.wait(self._pattern, start_of, files[0])
             args = ffmpeg_arguments.add_colour_conversion(args, header)
-            # Without a frame rate (`-r`) before the input, FFmpeg would drop or repeat frames.
             argv = [
-                exe, *self._own_args, *self._before, "-r", str(self._rate),
-                "-f", "concat", "-safe", "0", "-i", str(names), *(["-i", sound] if sound else []),
+                exe, *self._own_args, *self._before, *source, *(["-i", sound] if sound else []),
                 *args, *(_WITH_SOUND if sound else []),
                 "-r", str(self._rate),
             ]  # fmt: skip
@@ -159,7 +157,7 @@ class _Video:
             saving_video(self._output, [one.path for one in frames], self._context) as output,
         ):
             request = self._video_request(
-                frames, folder, SCENE_SETTINGS, pictures=_needs_blender(frames)
+                frames, folder, SCENE_SETTINGS, pictures=needs_blender(frames)
             )
             request = replace(request, is_final=True, folder=str(folder))
             for made in await self._encode_in_blender(request, folder):
@@ -177,7 +175,7 @@ class _Video:
         """
         name = Path(self._pattern).name
         lost_files = (Path(one) for one in lost if fnmatch.fnmatch(Path(one).name, name))
-        if lost_frames := _select_rendered(lost_files, self._rendered).found:
+        if lost_frames := select_rendered(lost_files, self._rendered).found:
             numbers = format_frames(frame.number or 0 for frame in lost_frames)
             raise CommandFailed(
                 f"Neither the output folder nor a connected machine has {_named(numbers)} any "
@@ -214,7 +212,7 @@ class _Video:
             self._output, [one.path for one in frames], self._context
         ) as output:
             video = SCENE_SETTINGS if self._uses_scene_settings else output
-            request = self._video_request(frames, folder, video, pictures=_needs_blender(frames))
+            request = self._video_request(frames, folder, video, pictures=needs_blender(frames))
             await self._encode_in_blender(replace(request, folder=str(Path(output).parent)), folder)
 
     async def _encode_in_blender(self, request: VideoRequest, folder: Path) -> list[str]:
@@ -229,7 +227,7 @@ class _Video:
 
         Raises `CommandFailed`, but not for the sound: a silent video is better than none.
         """
-        pictures = _needs_blender(frames) and self._source.blendfile != ""
+        pictures = needs_blender(frames) and self._source.blendfile != ""
         if not pictures and not self._wants_sound:
             return frames, ""
         request = self._video_request(frames, folder, pictures=pictures)
@@ -248,12 +246,38 @@ class _Video:
         has_sound = await asyncio.to_thread((folder / "sound.wav").is_file)
         return frames, request.sound if has_sound else ""
 
+    async def _make_sound_track(
+        self, ffmpeg: str | None, frames: list[Frame], folder: Path
+    ) -> Path | None:
+        """Return an MP4 file with the video's sound; None if there is no sound."""
+        if not self._wants_sound:
+            return None
+        track = folder / "sound.mp4"
+        request = self._video_request(frames, folder, pictures=False)
+        if ffmpeg is None:  # Blender writes an MP4 file only with pictures; one a second will do.
+            await asyncio.to_thread(Image.new("RGB", (16, 16)).save, blank := folder / "blank.png")
+            seconds = len(frames) / self._rate
+            blanks = [str(blank)] * math.ceil(seconds)
+            request = replace(
+                request, frames=blanks, per_second=float(len(blanks) / seconds), video=str(track)
+            )
+        try:
+            await run_in_blender(request, self._source, folder, self._context)
+            if not await asyncio.to_thread(Path(request.sound).is_file):
+                return None
+            if ffmpeg is not None:
+                await self._run([ffmpeg, "-i", request.sound, *_AAC], str(track))
+        except CommandFailed as error:
+            await self._context.remark(Notice(remarks.NO_SOUND, {"why": str(error)}))
+            return None
+        return track
+
     def _program(self) -> tuple[str | None, list[str]]:
         """Return the FFmpeg to use, and arguments that it supports.
 
         If there is no FFmpeg, the program is None, and Blender must encode the video.
         """
-        if self._exe not in _DEFAULT_NAMES:
+        if self._exe not in ffmpeg_arguments.DEFAULT_NAMES:
             return self._exe, self._args
         programs = self._context.programs
         ffmpeg = programs.ffmpeg_for_encoder(ffmpeg_arguments.requested_encoder(self._args))
@@ -332,174 +356,10 @@ def _named(frames: str) -> str:
     return f"{'frame' if frames.isdigit() else 'the frames'} {frames}"
 
 
-def _needs_blender(frames: Sequence[Frame]) -> bool:
-    """Return whether FFmpeg would show these frames differently from Blender."""
-    return any(Path(frame.path).suffix.lower() in _NEEDS_BLENDER for frame in frames)
-
-
-def _start_of(frame: Frame) -> bytes:
-    with suppress(OSError), Path(frame.path).open("rb") as file:  # FFmpeg will report a read error.
-        return file.read(_HEADER_BYTES)
-    return b""
-
-
 def _delete_partial_video(path: str, before: tuple[int, ...]) -> None:
     if file_identity(path) != before and Path(path).is_file():
         with suppress(OSError):  # People need FFmpeg's error, not a failure to delete.
             disk.delete_file(path)
-
-
-def _write_list(path: Path, frames: Sequence[Frame], folder: Path) -> None:
-    """Write the list of the frames' files in FFmpeg's concat format."""
-    lines = ["ffconcat version 1.0\n"]
-    for place, frame in enumerate(frames, start=1):
-        file = Path(frame.path).absolute()
-        if "%" in str(file):  # FFmpeg would read `%03d` in a name as a number pattern.
-            original, file = file, folder / f"{place:08}{file.suffix}"
-            if not disk.link(original, file):
-                shutil.copyfile(original, file)
-        quoted = file.as_posix().replace("'", r"'\''")
-        lines.append(f"file '{quoted}'\n")
-    path.write_text("".join(lines), encoding="utf-8", errors="surrogateescape")
-
-
-def find_frames(pattern: str, rendered: Sequence[tuple[str, str]] = ()) -> VideoFrames:
-    """Return the frames for a pattern such as `/shot/*.png`, in order. Blocks. Raises `OSError`.
-
-    `rendered` has Blender's output paths, each with the frames that were rendered to it. If it is
-    given, other files are ignored. Brackets in folders are literal. The first view represents a
-    stereo frame.
-    """
-    matching = _matching(pattern)
-    folder = _normalized_folder(pattern)
-    in_folder = [one for one in rendered if _normalized_folder(one[0]) == folder]
-    frames = _select_rendered(matching, in_folder or rendered)
-    # The frames may have another format than the job type expects.
-    if not frames.found and in_folder:
-        files = _matching(str(Path(pattern).with_name("*")))
-        images = [path for path in files if path.suffix.lower() in _PICTURES]
-        frames = _select_rendered(images, in_folder)
-    if frames.found:
-        return frames
-    matching.sort(key=_natural_order)
-    return VideoFrames([Frame(str(path), _number(path.name)) for path in matching])
-
-
-def with_renamed_frames(
-    frames: VideoFrames, pattern: str, rendered: Sequence[tuple[str, str]], outputs: str
-) -> VideoFrames:
-    """Add missing frames that scripts or templates have saved under other names. Blocks.
-
-    A frame is only added if exactly one file has its number. `outputs` must be a folder with
-    nothing but the job's results.
-    """
-    wanted = {number for _, numbers in rendered for number in parse_frames(numbers)}
-    found = {frame.number or 0: frame for frame in frames.found}
-    if frames.found and not frames.missing:
-        return frames
-    candidates: dict[int | None, list[Path]] = {}
-    names = FrameNames(format_frames(wanted))
-    for path in Path(outputs).rglob(f"*{Path(pattern).suffix}"):
-        if path.suffix.lower() in _PICTURES:
-            candidates.setdefault(names.frame_of(path.name), []).append(path)
-    for number in wanted - found.keys():
-        if len(paths := candidates.get(number, [])) == 1:
-            found[number] = Frame(str(paths[0]), number)
-    missing = format_frames(wanted - found.keys())
-    return VideoFrames([found[number] for number in sorted(found)], missing)
-
-
-def with_skipped_frames(frames: VideoFrames, output: str, numbers: str) -> VideoFrames:
-    """Add the frames that the job has skipped because they existed. Blocks. Raises `OSError`.
-
-    `output` is their path with `#` for the number. Empty files are placeholders, and are ignored.
-    """
-    if not frames.found:
-        return frames
-    kind, folder = Path(frames.found[0].path).suffix, Path(output).parent
-    files = [one for one in folder.glob(f"*{kind}") if one.stat().st_size]
-    skipped = _select_rendered(files, [(output, numbers)])
-    by_number = {frame.number or 0: frame for frame in (*skipped.found, *frames.found)}
-    lists = filter(None, (frames.missing, skipped.missing))
-    missing = {number for text in lists for number in parse_frames(text)} - by_number.keys()
-    return VideoFrames([by_number[number] for number in sorted(by_number)], format_frames(missing))
-
-
-def _normalized_folder(path: str) -> str:
-    return os.path.normcase(os.path.normpath(Path(path).parent))
-
-
-def _matching(pattern: str) -> list[Path]:
-    """Return the files that match a pattern: first taken literally, then as FFmpeg reads it."""
-    folder, name = Path(pattern).parent, Path(pattern).name
-    if not folder.is_dir():
-        return [Path(path) for each in _expand_braces(pattern) for path in glob(each)]  # noqa: PTH207 - the pattern may be absolute
-    whole = (one for one in folder.iterdir() if one.suffix != partial_files.SUFFIX)
-    names = [one.name for one in whole if not one.name.startswith(".")]
-    matching = fnmatch.filter(names, name.replace("[", "[[]"))
-    if not matching:
-        matching = [one for each in _expand_braces(name) for one in fnmatch.filter(names, each)]
-    return [folder / one for one in dict.fromkeys(matching) if (folder / one).is_file()]
-
-
-def _expand_braces(pattern: str) -> list[str]:
-    """Return all patterns for one with braces: `*.{png,jpg}` means `*.png` and `*.jpg`."""
-    if (braces := _BRACES.search(pattern)) is None:
-        return [pattern]
-    start, end = pattern[: braces.start()], pattern[braces.end() :]
-    return [one for part in braces[1].split(",") for one in _expand_braces(start + part + end)]
-
-
-def _select_rendered(found: Iterable[Path], rendered: Sequence[tuple[str, str]]) -> VideoFrames:
-    """Pick the file for each rendered frame from the `found` files, and list the missing frames."""
-    by_stem: dict[str, str] = {}
-    for path in sorted(found, key=_preference):
-        by_stem.setdefault(path.stem, str(path))
-        # With Blender's option File Extensions off, text after a dot is part of the frame's name.
-        if path.suffix.lower() not in _PICTURES:
-            by_stem.setdefault(path.name, str(path))
-    frames: dict[int, str] = {}
-    missing: set[int] = set()
-    for output, numbers in rendered:
-        stems = {
-            number: re.split(r"[/\\]", stem)[-1]
-            for number, stem in expected_image_paths(output, parse_frames(numbers)).items()
-        }
-        is_mono = any(stem in by_stem for stem in stems.values())
-        view = "" if is_mono else _first_view_suffix(by_stem, stems)
-        for number, stem in stems.items():
-            if file := by_stem.get(stem + view):
-                frames.setdefault(number, file)
-            else:
-                missing.add(number)
-    existing = [Frame(frames[number], number) for number in sorted(frames)]
-    return VideoFrames(existing, format_frames(missing - frames.keys()))
-
-
-def _preference(path: Path) -> tuple[int, str]:
-    kind = path.suffix.lower()
-    return _PICTURES.index(kind) if kind in _PICTURES else len(_PICTURES), path.name
-
-
-def _first_view_suffix(by_stem: Iterable[str], stems: dict[int, str]) -> str:
-    """Return what follows the frame number in the names of the first view, such as `_L`."""
-    frame_stems = set(stems.values())
-    counts: Counter[str] = Counter()
-    for stem in by_stem:
-        cuts = (cut for cut in range(1, len(stem)) if not stem[cut].isdigit())
-        counts.update(stem[cut:] for cut in cuts if stem[:cut] in frame_stems)
-    return min(counts, key=lambda tail: (-counts[tail], tail.count("_"), tail), default="")
-
-
-def _natural_order(path: Path) -> tuple[str, int, str]:
-    """Return a sort key by number, so that 1000000 comes after 999999."""
-    head, number, tail = split_number(path.name)
-    return head, int(number) if number.isdecimal() else -1, tail
-
-
-def _number(name: str) -> int | None:
-    number = split_number(name).number
-    return int(number) if number.isdecimal() else None
 
 
 def sound_runs(frames: Sequence[int]) -> list[tuple[int, int]]:

@@ -44,6 +44,7 @@ from flamenco_p2p.worker.tasks import task_files
 from flamenco_p2p.worker.tasks.invalid_pixels import invalid_share
 from flamenco_p2p.worker.tasks.reports import Outbox, TaskReassigned, TaskReports, completion_fields
 from flamenco_p2p.worker.tasks.slot import Slot, TaskStopwatch
+from flamenco_p2p.worker.video.pool import SegmentEncoders
 
 log = logging.getLogger(__name__)
 
@@ -160,6 +161,7 @@ class TaskRun:
     programs_ended: Callable[[TaskRun], None] = lambda _: None
     commands_ended: Callable[[TaskRun], None] = lambda _: None
     shared_card: SharedCard = field(default_factory=SharedCard)
+    segment_encoders: SegmentEncoders | None = None
     stage: Stage = Stage.CONFIRMED
 
     def __post_init__(self) -> None:
@@ -192,6 +194,7 @@ class TaskRun:
             pass_order=task.raw_passes,
             scene_order=task.kept_scene,
             file_provider=self.file_provider,
+            segment_encoders=self.segment_encoders,
             is_repeated=max([task.epoch or 0, *(one.epoch for one in task.batch)]) > FIRST_EPOCH,
         )
         self.commands = TaskCommands(self)

@@ -122,6 +122,7 @@ class TaskRunner:
             task, self.programs, self.outbox, slot, self._previews,
             self._options.file_provider, self._options.oom_score_adjust,
             _purpose_of, self._programs_ended, self._commands_ended, self._card,
+            self._options.segment_encoders,
         )  # fmt: skip
 
     def _track(self, run: TaskRun, running: asyncio.Task[bool]) -> None:

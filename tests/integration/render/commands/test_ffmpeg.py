@@ -18,8 +18,8 @@ from PIL import Image
 from flamenco_p2p.in_blender.results.staging import unstaged
 from flamenco_p2p.worker import programs
 from flamenco_p2p.worker.commands import CommandFailed, run_command
-from flamenco_p2p.worker.commands.ffmpeg import VideoFrames, with_renamed_frames
 from flamenco_p2p.worker.programs import FfmpegProgram, Programs
+from flamenco_p2p.worker.video.frames import VideoFrames, with_renamed_frames
 from tests.unit.worker.recording_context import RecordingContext
 
 VALUES: dict[str, Any] = {

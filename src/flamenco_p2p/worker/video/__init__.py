@@ -1,0 +1,1 @@
+"""Encode a preview video in segments while its frames are rendered, and join the segments."""
