@@ -16,10 +16,14 @@ class Outcome(NamedTuple):
     keyed: int
 
 
-def run_job(frames, frame_s, set_s, key_s, *, on_twos=False, seems_held=False) -> Outcome:
+def run_job(
+    frames, frame_s, set_s, key_s, *, on_twos=False, seems_held=False, stepped_share=0.0
+) -> Outcome:
     """Render frames in a row. `set_s`: one evaluation of the set."""
-    costs = Costs(evaluating_s=set_s, keeps_set=True, steady_s=frame_s)
-    budget, total_s, passes, keyed = KeyBudget(frames, costs), 0.0, 0, set()
+    costs = Costs(
+        evaluating_s=set_s, keeps_set=True, steady_s=frame_s, reading_s=key_s * bool(stepped_share)
+    )
+    budget, total_s, passes, keyed = KeyBudget(frames, costs, stepped_share), 0.0, 0, set()
     for frame in range(frames):
         if on_twos and frame % 2 and {frame, frame - 1} <= keyed:
             budget.add_copy(frame_s)
@@ -81,6 +85,17 @@ def test_long_frames_all_get_keys():
 )
 def test_twos_take_little_more_than_half(frames, frame_s, set_s, key_s):
     assert run_job(frames, frame_s, set_s, key_s, on_twos=True, seems_held=True).share <= 0.56
+
+
+@pytest.mark.parametrize("frames", [48, 96, 480])
+def test_a_heavy_set_gets_keys_if_its_keyframes_show_twos(frames):
+    outcome = run_job(frames, 1.5, 2, 0.02, on_twos=True, seems_held=True, stepped_share=0.5)
+    assert outcome.share <= 0.65
+
+
+@pytest.mark.parametrize("frames", [24, 48, 96, 480])
+def test_keyframes_that_only_seem_to_be_on_twos_cost_little(frames):
+    assert run_job(frames, 1.5, 2, 0.02, seems_held=True, stepped_share=0.5).share <= 1.1
 
 
 def test_holds_do_not_pay_for_keys_that_take_longer_than_frames():

@@ -20,6 +20,8 @@ _SHARE_OF_SAVINGS = 0.5
 # The first frames of a job that seems held may take the greater one of these.
 _LIKELY_ALLOWANCE_S = 1.5
 _LIKELY_SHARE_OF_JOB = 0.03
+# Where keyframes move in steps, they may take this share of what the copies would save.
+_SHARE_OF_STEPS = 0.3
 _MOST_COPIES_AHEAD = 8  # so many count before they are made; other machines may get the rest
 _LEAST_KEY_SHARE = 0.1  # of a pass's time, as the time of its start is only an estimate
 
@@ -33,10 +35,14 @@ class KeyPass(NamedTuple):
 
 @dataclass
 class KeyBudget:
-    """The account of one Blender for one job. `frames`: how many the job has."""
+    """The account of one Blender for one job. `frames`: how many the job has.
+
+    `stepped_share`: of its frames, which repeat a pose by the keyframes.
+    """
 
     frames: int
     costs: Costs
+    stepped_share: float = 0.0
     _renders: int = 0
     _balance_s: float = _ALLOWANCE_S
     _first_frames_s: float = 0.0  # what the first keys have cost
@@ -94,4 +100,5 @@ class KeyBudget:
         # The first render says little about the job, as it also compiles shaders.
         job_s = self.frames * frame_s if self._renders > 1 else 0.0
         likely_s = max(_LIKELY_ALLOWANCE_S, _LIKELY_SHARE_OF_JOB * job_s) if seems_held else 0.0
-        return max(available_s, likely_s - self._first_frames_s)
+        steps_s = self.stepped_share * self.costs.renders_ahead * self.costs.steady_s
+        return max(available_s, max(likely_s, _SHARE_OF_STEPS * steps_s) - self._first_frames_s)

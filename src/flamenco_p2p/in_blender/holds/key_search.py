@@ -19,7 +19,7 @@ from ..rendering.set_timer import WorkClock
 from ..scene import compositor
 from .equal_frames import EqualFrames
 from .key_budget import FIRST_FRAMES, KeyBudget, KeyPass
-from .resting_frames import first_resting_frame
+from .resting_frames import first_resting_frame, stepped_share
 
 _NOTHING_RESTS = "with Persistent Data, holds are only found where all keyframes rest."
 _LOOKED_AT = 4  # frames; with motion blur, the first ones of a hold differ
@@ -33,12 +33,15 @@ class KeySearch:
     ) -> None:
         """Raises `NoKeys` where that is known without interrupting the animation."""
         check_handlers()
-        self.budget = KeyBudget(len(equal.frames), costs)
         self._scene = scene
         self._equal = equal
         self._animated = animated
         self._costs = costs
         self._resting_frame = first_resting_frame(equal.frames)
+        may_step = self._resting_frame is not None and not scene.render.use_motion_blur
+        self.budget = KeyBudget(
+            len(equal.frames), costs, stepped_share(equal.frames) if may_step else 0.0
+        )
         self.keeps_data = _keeps_data(scene)  # by the artist's choice; the farm's own gives way
         if self._resting_frame is None and self.keeps_data:
             print_lines(f"{lines.NO_HOLDS}{_NOTHING_RESTS}")
