@@ -5,7 +5,7 @@ finished frame adds its number to the file `rendered` beside it.
 
 With the key `card`, it draws on a graphics card on which only `fits` Blenders have room. Each adds
 its process id to the file `drawing`. One without room does as `full` says: it ends at once
-(`crash`), or prints that text and saves a wrong frame.
+(`crash`), prints that text and saves a wrong frame, or compiles shaders forever (`hang`).
 """
 
 import functools
@@ -49,6 +49,8 @@ def render(message: dict) -> None:
     if is_wrong:
         if card["full"] == "crash":
             os._exit(139)
+        if card["full"] == "hang":
+            threading.Event().wait()
         say(card["full"])
     for frame in request["frames"]:
         time.sleep(seconds[str(frame)])

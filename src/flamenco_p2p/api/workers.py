@@ -146,21 +146,21 @@ async def schedule_task(request: web.Request, farm: Farm, worker: WorkerId) -> w
 async def reserve_next_task(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
     task, is_early = task_in_path(request), request.query.get("early") == "true"
     assignment = await farm.manager.dispatch.reserve_next(
-        worker, task, _batch_size(request), is_early=is_early
+        worker, task, _count(request, "batch"), is_early=is_early
     )
     return await _assignment_response(farm, worker, assignment)
 
 
 async def get_task_beside(request: web.Request, farm: Farm, worker: WorkerId) -> web.Response:
+    task, is_cold = task_in_path(request), request.query.get("cold") == "true"
     assignment = await farm.manager.dispatch.task_beside(
-        worker, task_in_path(request), _batch_size(request)
+        worker, task, _count(request, "batch"), slot=_count(request, "slot"), is_cold=is_cold
     )
     return await _assignment_response(farm, worker, assignment)
 
 
-def _batch_size(request: web.Request) -> int:
-    size = request.query.get("batch", "")
-    return int(size) if size.isascii() and size.isdecimal() and len(size) < 10 else 1
+def _count(request: web.Request, name: str) -> int:
+    return parse_number(request.query.get(name, "")) or 1
 
 
 async def _assignment_response(

@@ -121,9 +121,12 @@ class WorkerClient(BaseClient):
         query = {"batch": batch, "early": is_early}
         return await self._further_task(routes.RESERVE_NEXT_TASK, task, query)
 
-    async def task_beside(self, task: str, batch: int = 1) -> AssignedTask | None:
-        """Ask for another task of the same job, to run it at the same time as this one."""
-        return await self._further_task(routes.GET_TASK_BESIDE, task, {"batch": batch})
+    async def task_beside(
+        self, task: str, batch: int, *, slot: int, is_cold: bool
+    ) -> AssignedTask | None:
+        """Ask for another task of the same job, for the further Blender in a slot."""
+        query: Query = {"batch": batch, "slot": slot, "cold": "true" if is_cold else "false"}
+        return await self._further_task(routes.GET_TASK_BESIDE, task, query)
 
     async def may_i_run(
         self, task: str, *, wait_s: int, nonstop_s: int | None = None

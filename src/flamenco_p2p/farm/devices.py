@@ -74,6 +74,13 @@ class GraphicsCard(Struct, frozen=True, kw_only=True, omit_defaults=True):
     memory_mib: int = 0
 
 
+class CardLoad(Struct, frozen=True):
+    """The shares of a graphics card's time and of its memory that are in use, from 0 to 1."""
+
+    busy: float
+    memory: float
+
+
 class RenderDevices(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """What a Blender can render with on its machine, besides the processor.
 

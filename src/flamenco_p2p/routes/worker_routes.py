@@ -56,7 +56,9 @@ GET_TASK_BESIDE = Route[None, tasks.AssignedTask | None](
     "POST", "/api/p2p/v1/worker/task/{task_id}/beside", "workers.get_task_beside",
     "Get another task of the same job, to run at the same time; 204 if there is none.",
     only=Only.WORKERS, routing=Routing.WORKER_POLL,
-    query={"batch": "How many short frames the worker wants to render in one go."})
+    query={"batch": "How many short frames the worker wants to render in one go.",
+           "slot": "The number of the further Blender that will render them, from 1.",
+           "cold": "`true`: that Blender has not rendered a frame of the job yet."})
 RESERVE_NEXT_TASK = Route[None, tasks.AssignedTask | None](
     "POST", "/api/p2p/v1/worker/task/{task_id}/next", "workers.reserve_next_task",
     "Get the task that will follow this one, to prepare it; 204 if unknown.",

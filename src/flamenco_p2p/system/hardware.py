@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple
 
 import psutil
 
+from flamenco_p2p.farm.devices import CardLoad
 from flamenco_p2p.rules.cluster.members import MachineTraits
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.system import resources
@@ -92,12 +93,21 @@ def load(data_dir: Path, *, of_graphics: bool = False) -> Load:
 
 def graphics_load() -> tuple[float | None, float | None]:
     """Return the load and the memory use of the busiest graphics card, in percent."""
+    return max(_loads_in_percent(), default=(None, None))
+
+
+def card_loads() -> list[CardLoad]:
+    """Return the state of each card whose driver tells it: NVIDIA's, and AMD's on Linux."""
+    return [CardLoad(busy / 100, memory / 100) for busy, memory in _loads_in_percent()]
+
+
+def _loads_in_percent() -> list[tuple[float, float]]:
     cards = parse_nvidia_load(answer_of(*_NVIDIA_LOAD))
     for device in Path("/sys/class/drm").glob("card?/device"):  # AMD's driver on Linux
         busy, used, total = (text_of(device / name) for name in _AMD_LOAD)
         if all(number.isdecimal() for number in (busy, used, total)) and int(total):
             cards.append((float(busy), 100 * int(used) / int(total)))
-    return max(cards, default=(None, None))
+    return cards
 
 
 def any_graphics_load() -> int:

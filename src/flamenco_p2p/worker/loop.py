@@ -123,7 +123,7 @@ class WorkerLoop:
             if isinstance(event, _ENDS_RESERVATION):
                 self._runner.drop_reserved()
             if isinstance(event, sm.StopRequested):
-                self._runner.cancel_beside()
+                self._runner.further.cancel()
             instructions = self._machine.handle(event)
             log.debug("event %d (from %d) %s -> %s", number, cause, event, instructions)
             for instruction in instructions:
@@ -186,7 +186,7 @@ class FarmRequests:
             request = request.then
         if isinstance(request, _ENDS_TASKS_BESIDE):
             # The farm would take back the tasks in the further slots on this request; finish them.
-            await self._runner.finish_beside()
+            await self._runner.further.finish()
         # Tasks that were reserved and then given up report first, or the farm would hand out their
         # finished frames again.
         if not isinstance(request, sm.AskMayRun):
@@ -248,7 +248,7 @@ class FarmRequests:
         return sm.StateReported()
 
     async def _ask_for_task(self) -> Event:
-        running = tuple(self._runner.beside)
+        running = await self._runner.further.task_ids()
         try:
             async with asyncio.timeout(None) as self._long_poll:
                 answer = await self._farm.schedule_task(wait_s=_LONG_POLL_S, running=running)
@@ -258,10 +258,13 @@ class FarmRequests:
             return NothingToDo(held=True)
         finally:
             self._long_poll = None
-        if isinstance(answer, AssignedTask) and answer.uuid in running:
-            # An older manager may hand out a task that this worker is already running.
-            return NothingToDo(held=False)
-        return answer
+        match answer:
+            # The farm hands out a running task again, so that it is taken from a cold Blender.
+            case AssignedTask(uuid=task) if task in running:
+                is_free = await self._runner.further.give_up(task)
+                return answer if is_free else NothingToDo(held=True)
+            case _:
+                return answer
 
     async def _ask_for_next_task(self, after: str) -> Event:
         batch, is_early = self._runner.frames_at_once.batch, self._runner.is_rendering

@@ -156,8 +156,7 @@ def test_two_machines_repeat_no_batch_after_a_short_interruption(
 class TwoLongBatches(FramesAtOnce):
     """A rule that wants two batches at once from the start."""
 
-    def begin(self, job: str) -> None:
-        self._count, self.batch = 2, 50
+    count, batch = 2, 50
 
 
 def test_a_batch_beside_another_one_keeps_its_frames_when_its_job_is_canceled(
@@ -168,7 +167,7 @@ def test_a_batch_beside_another_one_keeps_its_frames_when_its_job_is_canceled(
     watch = task_runner.TaskRunner._watch
 
     async def note_and_watch(self: task_runner.TaskRunner, run: task_run.TaskRun) -> None:
-        beside.append(run)
+        beside.extend([run] * bool(run.task.batch))
         await watch(self, run)
 
     monkeypatch.setattr(task_runner, "FramesAtOnce", TwoLongBatches)

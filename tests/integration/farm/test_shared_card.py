@@ -16,10 +16,10 @@ import psutil
 import pytest
 
 from flamenco_p2p.rules.frames import batches
+from flamenco_p2p.rules.plan import further_blenders
 from flamenco_p2p.system import resources
 from flamenco_p2p.worker import capacity, frames_at_once
 from flamenco_p2p.worker.blender import resident_blender
-from flamenco_p2p.worker.tasks import task_runner
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm, eventually
 from tests.integration.farm.studio import patiently
@@ -87,10 +87,9 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Machine
     monkeypatch.setattr(resources, "CORES", 2)
     monkeypatch.setattr(resources.IdleCores, "measure", lambda _: math.inf)  # other tests use them
     monkeypatch.setattr(capacity, "room_for_more", lambda _: 1)  # and the memory
-    monkeypatch.setattr(frames_at_once, "_STARTS_BEFORE_TRIAL", 0)
-    monkeypatch.setattr(frames_at_once, "_SHORTEST_MEASUREMENT_S", 0.0)
+    monkeypatch.setattr(further_blenders, "_STARTS_AHEAD", 0)
     monkeypatch.setattr(frames_at_once, "_GAIN", math.inf)
-    monkeypatch.setattr(task_runner, "CARD_MEMORY_EVERY_S", 0.05)
+    monkeypatch.setattr(frames_at_once, "LONGEST_PAUSE_S", 0.05)
     monkeypatch.setattr(resident_blender, "IDLE_ON_CARD_LIMIT_S", resident_blender.IDLE_LIMIT_S)
     monkeypatch.setattr(batches, "BATCH_S", FRAME_S)
     with NodeInAThread(tmp_path / "node", worker=True) as node:
@@ -119,6 +118,12 @@ def test_a_blender_that_does_not_fit_on_the_card_spoils_no_frame(
     machine.finish()
     # The first one, two that have failed at most, the one that was alone, and the first one again.
     assert len(machine.blenders()) <= 5
+
+
+def test_a_job_does_not_wait_for_a_blender_that_never_shows_a_frame(machine: Machine) -> None:
+    machine.draw(fits=1, full="hang")
+    patiently(lambda: len(machine.blenders()) > 1)
+    machine.finish()
 
 
 def test_a_card_that_fills_up_is_left_to_one_blender(machine: Machine) -> None:

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.rules.frames import batches
+from flamenco_p2p.rules.plan import further_blenders
 from flamenco_p2p.worker import capacity, frames_at_once
 from flamenco_p2p.worker.blender import devices
 from tests.integration.farm.studio import NO_VIDEO, patiently, save_scene, studio_in
@@ -47,8 +48,8 @@ def test_one_job_is_drawn_on_both_devices(tmp_path: Path, monkeypatch: pytest.Mo
     prefer_backend("VULKAN", tmp_path, monkeypatch)
     monkeypatch.setattr(capacity, "room_for_more", lambda _: 1)
     monkeypatch.setattr(batches, "MOST_FRAMES", 1)
-    monkeypatch.setattr(frames_at_once, "_STARTS_BEFORE_FURTHER_CARD", 0)
-    monkeypatch.setattr(frames_at_once, "_SHORTEST_MEASUREMENT_S", 0.0)
+    monkeypatch.setattr(further_blenders, "_STARTS_AHEAD", 0)
+    monkeypatch.setattr(frames_at_once, "_SHORTEST_MEASUREMENT_S", 1e-9)
     monkeypatch.setattr(frames_at_once, "_GAIN", math.inf)
     asked, ask = [], devices.ask_for_devices
 

@@ -6,6 +6,7 @@ import asyncio
 import heapq
 import math
 from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from dataclasses import replace
 from itertools import count
 from pathlib import Path
@@ -19,6 +20,7 @@ from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.farm.jobs import Assignment, FinishAgain
 from flamenco_p2p.farm.raw_passes import PassSource
 from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.in_blender.costs import Costs
 from flamenco_p2p.manager.work import claims
 from flamenco_p2p.rules.frames.batches import wanted_size
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
@@ -42,21 +44,24 @@ class Outcome(NamedTuple):
     case: Case  # for its limit: no plan can use holds for whose keys the job cannot pay
 
 
-async def render(case: Case, folder: Path) -> Outcome:
+@asynccontextmanager
+async def new_world(folder: Path, machines: int) -> AsyncIterator[World]:
     # Reservations expire by the event loop's clock, and the machines here always renew them.
     with patch.multiple(claims, RESERVED_S=3600, REPORT_S=3600):
         async with small_farm(folder) as farm:
             farm.nodes[:] = [NodeView(id=HOME, name="home", online=True)]
             farm.manager.workers.files.check_nodes(clock.steady_s())
-            workers = [await farm.worker(f"{n}", node=HOME) for n in range(len(case.machines))]
-            world = _World(farm, workers)
+            world = World(farm, [await farm.worker(f"{n}", node=HOME) for n in range(machines)])
             with patch.object(clock, "steady_s", lambda: world.now_s):
-                if case.kind == "new look":
-                    return await _render_new_look(world, case)
-                return await world.run(case)
+                yield world
 
 
-async def _render_new_look(world: _World, case: Case) -> Outcome:
+async def render(case: Case, folder: Path) -> Outcome:
+    async with new_world(folder, len(case.machines)) as world:
+        return await (_render_new_look(world, case) if case.kind == "new look" else world.run(case))
+
+
+async def _render_new_look(world: World, case: Case) -> Outcome:
     calm = tuple(Machine(one.slowness) for one in case.machines)
     earlier = Case("plain", case.length, case.frame_s, case.set_s, calm, passes_share=0)
     case = replace(case, raw_passes=(await world.run(earlier)).raw_passes)
@@ -64,17 +69,17 @@ async def _render_new_look(world: _World, case: Case) -> Outcome:
     return await world.run(case, finish_again=FinishAgain(sources=(source,), overrides={}))
 
 
-class _World:
+class World:
     def __init__(self, farm: SmallFarm, workers: list[WorkerId]) -> None:
-        self._farm, self._workers = farm, workers
+        self.farm, self.workers = farm, workers
         self.now_s = clock.steady_s()
 
     async def run(self, case: Case, **spec: object) -> Outcome:
         self._case, self._began_s = case, self.now_s
         self._unfinished = {*case.frames}
-        self.job = await self._submit(spec)
+        self.job = await self.submit(case, **spec)
         blenders = [Blender(case, one.slowness) for one in case.machines]
-        lives = [*map(self._life, self._workers, case.machines, blenders), self._housekeeping()]
+        lives = [*map(self._life, self.workers, case.machines, blenders), self._housekeeping()]
         turns, idle = count(), []
         due = [(self.now_s, next(turns), life) for life in lives]
         while self._unfinished and self.now_s - self._began_s < 20 * case.limit_s:
@@ -95,8 +100,7 @@ class _World:
             replace(case, knows_holds=any(one.has_found_holds for one in blenders)),
         )
 
-    async def _submit(self, spec: dict[str, object]) -> JobId:
-        case = self._case
+    async def submit(self, case: Case, **spec: object) -> JobId:
         tested = (1, case.length // 2, case.length) if case.kind == "test frames" else ()
         self._frames = case.frames
         tasks = [
@@ -104,7 +108,7 @@ class _World:
         ]
         settings = b'{"frames": "%s"}' % format_frames(case.frames).encode()
         job_type = "made-up" if case.left_out_s else "simple-blender-render"
-        return await self._farm.job(
+        return await self.farm.job(
             *tasks, type=job_type, checkout=CHECKOUT, settings=settings, holds=not case.left_out_s,
             **spec,
         )  # fmt: skip
@@ -112,10 +116,10 @@ class _World:
     async def _housekeeping(self) -> Life:
         while True:
             yield max(1.0, self._case.frame_s / 10)
-            await self._farm.manager.frame_plans.check(0)
+            await self.farm.manager.frame_plans.check(0)
 
     async def _life(self, worker: WorkerId, machine: Machine, blender: Blender) -> Life:
-        manager, reserved = self._farm.manager, None
+        manager, reserved = self.farm.manager, None
         size, are_tasks_short, stall = 1, False, machine.stall
         while True:
             if not isinstance(task := await manager.dispatch.long_poll(worker), Assignment):
@@ -147,13 +151,13 @@ class _World:
                 yield math.inf
             yield seconds
             reserved = reserved or await manager.dispatch.reserve_next(worker, task.task, size)
-            await manager.dispatch.report(worker, task.task, _report(task, done, blender))
+            await manager.dispatch.report(worker, task.task, completion(task, done, blender.costs))
             await asyncio.sleep(0)  # the rest of a batch returns in the loop's next turn
             self._unfinished -= {*frames[: len(done)]}
             yield 0.0
 
 
-def _report(task: Assignment, done: list[Frame], blender: Blender) -> TaskUpdate:
+def completion(task: Assignment, done: list[Frame], costs: Costs) -> TaskUpdate:
     batch = tuple(
         BatchResult(
             task=one.task, attempt=format_id(one.attempt), epoch=one.epoch, activity="", files=(),
@@ -163,5 +167,5 @@ def _report(task: Assignment, done: list[Frame], blender: Blender) -> TaskUpdate
     )  # fmt: skip
     return TaskUpdate(
         task_status=TaskStatus.COMPLETED, attempt=format_id(task.attempt), batch=batch,
-        costs=BlenderCosts(**blender.costs.facts()), **vars(done[0]),
+        costs=BlenderCosts(**costs.facts()), **vars(done[0]),
     )  # fmt: skip

@@ -73,6 +73,14 @@ class FrameSequence:
         return self._simulates or self.remembers
 
     @property
+    def needs_all_frames(self) -> bool:
+        """Whether a gap makes physics come from a cache that lacks what an animation would keep."""
+        if self._fast_forwards or not self._has_physics:
+            return False
+        has_more_to_keep = self.remembers or shows_motion(self._scene)
+        return has_more_to_keep and goes_on_from_frame_to_frame(self._scene)
+
+    @property
     def leaves_nothing(self) -> bool:
         """Whether no effect of the frames outlasts opening the file again."""
         return not (self._runs_python or self.needs_earlier_frames)
@@ -140,7 +148,7 @@ class FrameSequence:
                 if stays_open and self.needs_earlier_frames and left_out:
                     self._events.begin_before_earlier_frames()
                 picture.enter_context(await self._catch_up_with(frame, timer))
-                if self._physics_may_differ():
+                if self.needs_all_frames and not self._is_in_row:
                     print_lines(lines.SIMULATION_MAY_DIFFER)
             if not self._animation.is_open:
                 self._animation = OpenAnimation(scene, self._events)
@@ -169,12 +177,6 @@ class FrameSequence:
         if not self.remembers:
             return self._simulates
         return self._has_physics and all(map(is_ours, bpy.app.handlers.render_pre))
-
-    def _physics_may_differ(self) -> bool:
-        """Return whether physics come from a cache that lacks what an animation would keep."""
-        if self._is_in_row or not (self._has_physics and goes_on_from_frame_to_frame(self._scene)):
-            return False
-        return self.remembers or shows_motion(self._scene)
 
     def _left_out_before(self, frame: int) -> range:
         """Return the frames that Blender alone renders between the last one and this one."""

@@ -109,7 +109,7 @@ async def _serve(messages: Iterator[Message], *, file_is_open: bool) -> None:
             draws = is_drawn(bpy.context.scene)
             answer = RenderAnswer(
                 rendered, seconds, processor_s, cards, session.leaves_nothing, draws,
-                session.needs_earlier_frames, is_assisted_by_card(bpy.context.scene),
+                session.needs_all_frames, is_assisted_by_card(bpy.context.scene),
                 session.costs.frame_s, session.costs.facts(), session.keeps_scene,
                 session.is_steady, session.costs.waiting_share,
             )  # fmt: skip

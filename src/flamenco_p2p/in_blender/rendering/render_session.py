@@ -72,8 +72,8 @@ class RenderSession:
         return self._sequence is not None and self._sequence.leaves_nothing
 
     @property
-    def needs_earlier_frames(self) -> bool:
-        return self._sequence is not None and self._sequence.needs_earlier_frames
+    def needs_all_frames(self) -> bool:
+        return self._sequence is not None and self._sequence.needs_all_frames
 
     @property
     def keeps_scene(self) -> bool:

@@ -88,8 +88,8 @@ class Claim(Struct, eq=False):
     offer: Assignment | None = None
     after: TaskKey | None = None  # A reserved claim is to follow this task of the same worker.
     expiry: asyncio.TimerHandle | None = None  # This timer ends a reserved or lost claim.
-    # True if the task is for a further Blender, which runs beside the worker's first.
-    is_beside: bool = False
+    slot: int = 0  # Above 0, the task is for a further Blender, beside the worker's first.
+    is_cold: bool = False  # True if that further Blender has not shown a frame yet.
     # These fields tell the worker which frames it may copy, which raw passes to save or use, and
     # whether Cycles may keep its scene. They are UNSET until they are first sent, and never change
     # afterwards.
@@ -128,7 +128,7 @@ class Claim(Struct, eq=False):
 
     @property
     def blender(self) -> BlenderId:
-        return BlenderId(self.worker, self.is_beside)
+        return BlenderId(self.worker, self.slot)
 
     def seen_run_ms(self, now_ms: int) -> int:
         """Return the run time that this node has witnessed, by which a task is judged as slow."""

@@ -42,6 +42,7 @@ from flamenco_p2p.rules.jobs.worker_commands import (
     has_braces_in_path,
     makes_video,
 )
+from flamenco_p2p.rules.plan.runs import BlenderId
 from flamenco_p2p.store.reads.farm import RejectionReason
 from flamenco_p2p.wire.tasks import KEEP_RUNNING, MayKeepRunning, TaskUpdate
 
@@ -71,9 +72,9 @@ class Dispatch(ManagerPart):
     _frame_plans: FramePlans
     _lost: LostAttempts
     _choosing: asyncio.Lock
-    # This holds for which job and for how many frames in one go each worker last asked. Quicker
-    # workers ask for more frames.
-    _wishes: dict[WorkerId, tuple[JobId, int]] = field(default_factory=dict)
+    # This holds for which job and for how many frames in one go each Blender last asked. Quicker
+    # Blenders ask for more frames.
+    _wishes: dict[BlenderId, tuple[JobId, int]] = field(default_factory=dict)
 
     async def next_task(
         self, worker: Worker, running: Collection[TaskKey]
@@ -93,6 +94,8 @@ class Dispatch(ManagerPart):
             return None
         if reserved := await self._assign_reserved(worker):
             return reserved
+        if taken_over := self._frame_plans.take_over(worker.id):
+            return taken_over
         # If a test of a faster setting is due, a busy worker gets no further task. The test waits
         # for its tasks to end, as they would distort the measured times.
         if leases:
@@ -130,10 +133,14 @@ class Dispatch(ManagerPart):
             # A worker reports its finished frames before it asks for work, so no report is
             # outstanding.
             claims.end_lost(worker_id)
+        earlier = claims.leases_of(worker_id)
         with self._wake_ups.subscribe((WORK_AVAILABLE, worker_id)) as waiter:
             while is_connected():
                 worker = await self._require_awake(worker_id)
                 reserved = claims.reserved_for(worker_id)
+                # Further Blenders go on fetching tasks while this request waits.
+                later = (one for one in claims.leases_of(worker_id) if one not in earlier)
+                running = {*running, *(one.task for one in later if one.slot)}
                 with suppress(_WorkerRefused):
                     if (work := await self.next_task(worker, running)) is not None:
                         return work
@@ -148,23 +155,40 @@ class Dispatch(ManagerPart):
         return None
 
     async def task_beside(
-        self, worker_id: WorkerId, present: TaskKey, batch: int = 1
+        self,
+        worker_id: WorkerId,
+        present: TaskKey,
+        batch: int = 1,
+        *,
+        slot: int = 1,
+        is_cold: bool = False,
     ) -> Assignment | None:
-        """Assign another task of the same job, for the worker to run beside its `present` task.
+        """Assign a task of the same job as `present` to the further Blender in a worker's slot.
 
         Returns None if there is no such task, or if the worker would get a task of another job
-        next. `batch` is the number of frames that the worker wants to render in one go.
+        next. `batch` is the number of frames that the worker wants to render in one go. `is_cold`
+        says that the Blender has yet to show a frame of this job.
         """
         worker, assignment = self._live_state.worker(worker_id), None
         # Older members allow only one task for each worker.
-        if self._may_have_more(worker, present) and await self._reads.level() >= SEVERAL_TASKS:
-            with suppress(_WorkerRefused):
-                assignment = await self._assign_ready(worker, present.job)
+        if not self._may_have_more(worker) or await self._reads.level() < SEVERAL_TASKS:
+            return None
+        # Further Blenders would distort the times of a second attempt or of a comparison.
+        if worker_id in self._claims.extras or self._comparisons.is_due(worker):
+            return None
+        if is_cold and not self._frame_plans.start_further(BlenderId(worker_id, slot), present.job):
+            return None
+        with suppress(_WorkerRefused):
+            assignment = await self._assign_ready(worker, present.job, slot)
         if assignment is None:
             return None
         async with self._choosing:
             claim = self._claims.find(worker_id, assignment.task, assignment.attempt)
-            return assignment if claim is None else await self._add_frames(claim, assignment, batch)
+            if claim is not None and not is_cold:
+                return await self._add_frames(claim, assignment, batch)
+            if claim is not None:
+                claim.is_cold, claim.offer = True, assignment
+            return assignment
 
     async def reserve_next(
         self, worker_id: WorkerId, present: TaskKey, batch: int = 1, *, is_early: bool = False
@@ -217,7 +241,7 @@ class Dispatch(ManagerPart):
                 await self._updates.report(lease, update, request)
                 # The worker's batch has ended early. Its unrendered frames go first, so the tasks
                 # that were reserved to follow it are taken back.
-                if has_left_frames and not lease.is_beside:
+                if has_left_frames and not lease.slot:
                     self._claims.withdraw_reserved(worker)
             case None:
                 await self._updates.report_without_lease(worker, task, update, request)
@@ -313,21 +337,23 @@ class Dispatch(ManagerPart):
             claim = self._claims.take_reserved(worker.id)
         return None if claim is None else await self._assign_chosen(worker, claim)
 
-    async def _assign_ready(self, worker: Worker, job: JobId | None = None) -> Assignment | None:
+    async def _assign_ready(
+        self, worker: Worker, job: JobId | None = None, slot: int = 0
+    ) -> Assignment | None:
         """Assign the next task of the queue.
 
         With `job`, assign it only if it belongs to that job.
         """
-        while (claim := await self._choose(worker, job)) is not None:
+        while (claim := await self._choose(worker, job, slot)) is not None:
             if assignment := await self._assign_chosen(worker, claim):
                 return assignment
         return None
 
-    async def _choose(self, worker: Worker, job: JobId | None) -> Claim | None:
+    async def _choose(self, worker: Worker, job: JobId | None, slot: int) -> Claim | None:
         # The lock is also held while further slices of an image are added to the task, as they must
         # be neighbours.
         async with self._choosing:
-            claim = await self._ready_tasks.take(worker, job)
+            claim = await self._ready_tasks.take(worker, job, slot)
             try:
                 if isinstance(claim, Range) and (offer := await self._offer(worker, claim)):
                     size = self._images.size_of(claim)
@@ -354,9 +380,13 @@ class Dispatch(ManagerPart):
             if offer and not (job and scheduling.is_outdated(offer, worker.id, job)):
                 # With another attempt id, the worker would discard the frames that it has begun.
                 claim.attempt = offer.attempt
+            # The decisions for the worker's other Blenders may be applied before this one.
+            ahead = [
+                one for one in self._claims.of(worker.id, Stage.CHOSEN) if one.slot != claim.slot
+            ]
             decision = AssignTask(
                 job=claim.task.job, task=claim.task.no, worker=worker.id, attempt=claim.attempt,
-                at_once=len(self._claims.leases_of(worker.id)) + 1, again=chosen.again,
+                at_once=len(self._claims.leases_of(worker.id)) + len(ahead) + 1, again=chosen.again,
             )  # fmt: skip
             assignment = (await self._proposer.propose(decision)).assignment
         except (Conflict, Unknown):
@@ -380,17 +410,18 @@ class Dispatch(ManagerPart):
 
     # --- reserving
 
-    def _may_have_more(self, worker: Worker, present: TaskKey) -> bool:
+    def _may_have_more(self, worker: Worker) -> bool:
         return (
             worker.requested is None
             and not self._settings.now.is_paused
             and not self._workers.probation.streak_of(worker.id).is_long
-            and self._claims.lease_of(worker.id, present) is not None
         )
 
     async def _may_reserve(self, worker: Worker, present: TaskKey, *, is_early: bool) -> bool:
         """Return whether a worker's next task can be reserved, as nothing more urgent awaits it."""
-        return self._may_have_more(worker, present) and not (
+        if self._claims.lease_of(worker.id, present) is None:
+            return False
+        return self._may_have_more(worker) and not (
             (is_early and self._is_near_end(present.job, worker.id))
             or await self._second_attempts.find(worker, is_idle=False) is not None
             or self._comparisons.is_due(worker)
@@ -463,11 +494,14 @@ class Dispatch(ManagerPart):
             # Tasks that follow another job frame by frame each need different files, so they cannot
             # share a batch.
             return first
-        awake = self._live_state.awake_workers()
-        self._wishes = {one: wish for one, wish in self._wishes.items() if one in awake}
-        self._wishes[claim.worker] = job.id, wanted
+        blenders = {*map(BlenderId, self._live_state.awake_workers())}
+        blenders |= self._frame_plans.further_blenders(job.id)
+        self._wishes = {
+            one: wish for one, wish in self._wishes.items() if BlenderId(one.worker) in blenders
+        }
+        self._wishes[claim.blender] = job.id, wanted
         known = {one: size for one, (of, size) in self._wishes.items() if of == job.id}
-        others = sum(known.get(one, wanted) for one in awake - {claim.worker})
+        others = sum(known.get(one, wanted) for one in blenders - {claim.blender})
         size = granted_size(wanted, waiting=self._claims.count_waiting(job), others=others)
         return await self._extend(claim, first, size, following_frames)
 

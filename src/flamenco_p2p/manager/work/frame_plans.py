@@ -26,6 +26,7 @@ from flamenco_p2p.manager.work.claims import Claim, Extra, Range, Stage
 from flamenco_p2p.manager.work.raw_passes import RawPasses
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.workers.availability import CapableWorkers
+from flamenco_p2p.rules.plan.further_blenders import is_start_worthwhile, should_take_over
 from flamenco_p2p.rules.plan.kept_scenes import scene_order
 from flamenco_p2p.rules.plan.runs import BlenderId
 from flamenco_p2p.wire.tasks import TaskUpdate
@@ -51,6 +52,37 @@ class FramePlans(ManagerPart):
         left = [one.position for key, one in lease.batch.items() if key.no not in reported]
         runs.keep(lease.blender, left, now_s)
         return bool(left)
+
+    def start_further(self, blender: BlenderId, job: JobId) -> bool:
+        """Return whether a further Blender should start for a job; if so, tell the job's plan."""
+        if (queue := self._ready_tasks.queue_of(job)) is None:
+            return False
+        waiting = self._claims.count_waiting(queue.job)
+        if not is_start_worthwhile(queue.frames, BlenderId(blender.worker), waiting):
+            return False
+        queue.frames.start(blender, clock.steady_s())
+        return True
+
+    def take_over(self, worker: WorkerId) -> Assignment | None:
+        """Move the task of a cold Blender to the worker's idle first one, if the job awaits it."""
+        first, now_s = BlenderId(worker), clock.steady_s()
+        queue = self._ready_tasks.last_queue_of(first)
+        if queue is None or self._claims.count_waiting(queue.job) > 0:
+            return None
+        for lease in self._claims.leases_of(worker):
+            if not (lease.is_cold and lease.task.job == queue.job.id):
+                continue
+            if should_take_over(queue.frames, first, lease.blender, lease.task.no, now_s):
+                lease.slot, lease.is_cold = first.slot, False
+                lease.begin_again()
+                return lease.offer
+        return None
+
+    def further_blenders(self, job: JobId) -> set[BlenderId]:
+        """Return the Blenders that work on a job beside their workers' first ones."""
+        queue = self._ready_tasks.queue_of(job)
+        runs = {} if queue is None else queue.frames.by_blender
+        return {blender for blender, run in runs.items() if blender.slot and run.is_present}
 
     async def scene_order(self, worker: WorkerId, assignment: Assignment) -> SceneOrder | None:
         """Return the permission for Cycles to keep its prepared scene during a task, or None.
@@ -84,6 +116,8 @@ class FramePlans(ManagerPart):
             if is_working and not isinstance(claim, Extra):
                 tasks = at_work[claim.task.job].setdefault(claim.blender, set())
                 tasks.update(one.no for one in (claim.task, *claim.batch))
+            if claim.is_cold:
+                self._wake_ups.wake(claim.worker)
         for queue in filter(None, map(self._ready_tasks.queue_of, self._live_state.jobs)):
             if any(queue.frames.by_blender.values()):
                 self._wake_ups.wake(WORK_AVAILABLE)

@@ -45,7 +45,7 @@ class ReadyTasks(ManagerPart):
     _gates: FrameGates
     _raw_passes: RawPasses
     _queues: dict[JobId, Queue] = field(default_factory=dict)
-    _last_jobs: dict[WorkerId, JobId] = field(default_factory=dict)
+    _last_jobs: dict[BlenderId, JobId] = field(default_factory=dict)
     held_back: frozenset[JobId] = frozenset()
 
     def __post_init__(self) -> None:
@@ -54,16 +54,16 @@ class ReadyTasks(ManagerPart):
         for job in self._live_state.jobs.values():
             self._update_job(job)
 
-    async def take(self, worker: Worker, job: JobId | None = None) -> Claim | None:
-        """Choose a worker's next task, and return the new claim on it.
+    async def take(self, worker: Worker, job: JobId | None = None, slot: int = 0) -> Claim | None:
+        """Choose the next task for the Blender in a worker's slot, and return the new claim on it.
 
         With `job`, the task is taken only if it belongs to that job. Tasks that the worker has
         failed usually come last within their job, and only if no better worker can try them.
         """
         failed = self._workers.failed_jobs(worker.id)
         queues: Iterable[Queue] = self.queues_for(worker)
-        blender = BlenderId(worker.id, is_beside=job is not None)
-        last = self._queues.get(self._last_jobs.get(worker.id, JobId(b"")))
+        blender = BlenderId(worker.id, slot)
+        last = self.last_queue_of(blender)
         # The worker's last job goes first if its open Blender can copy a frame of that job instead
         # of rendering it, as another job would close that Blender.
         if last and await last.can_copy(blender):
@@ -94,7 +94,7 @@ class ReadyTasks(ManagerPart):
                 return None
             purpose = Range if is_image else Claim
             claim = purpose(worker.id, chosen.task, clock.fresh_attempt_id(), chosen=chosen)
-            claim.is_beside, self._last_jobs[worker.id] = blender.is_beside, chosen.job
+            claim.slot, self._last_jobs[blender] = slot, chosen.job
             self._claims.add(claim)
             return claim
         return None
@@ -128,6 +128,10 @@ class ReadyTasks(ManagerPart):
     def queue_of(self, job: JobId) -> Queue | None:
         """Return the ready tasks of a job; None if it gets no workers."""
         return self._queues.get(job)
+
+    def last_queue_of(self, blender: BlenderId) -> Queue | None:
+        """Return the ready tasks of the job that a Blender probably has open."""
+        return self._queues.get(self._last_jobs.get(blender, JobId(b"")))
 
     async def _repeated(
         self, queue: Queue, blender: BlenderId, types: Collection[str]

@@ -35,7 +35,7 @@ def wanted_size(frame_s: float) -> int:
 def granted_size(wanted: int, *, waiting: int, others: int) -> int:
     """Return how many of the waiting frames a worker gets in its batch.
 
-    `others` is the sum of the batch sizes that the other workers want.
+    `others` is the sum of the batch sizes that the other Blenders want.
 
     Batches shrink towards the end of a job, a slow machine's first, so that all finish together.
     """

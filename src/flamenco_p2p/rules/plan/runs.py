@@ -27,10 +27,10 @@ Position = tuple[int, int]  # A task's position in the queue is (-priority, numb
 
 
 class BlenderId(NamedTuple):
-    """Names a worker's first Blender or, with `is_beside`, all its further Blenders together."""
+    """Names one of a worker's Blenders. The first has the slot 0; further ones run beside it."""
 
     worker: WorkerId
-    is_beside: bool = False
+    slot: int = 0
 
 
 class Reason(Enum):
@@ -328,6 +328,11 @@ class Runs:
         if self.are_turns_costly:
             for other in self.by_blender.values():
                 self._continue_row(other)
+
+    def start(self, blender: BlenderId, now_s: float) -> None:
+        """Note that a Blender begins anew, so it has neither an open file nor any pictures."""
+        self._run_of(blender, now_s).finished = 0
+        self.dissolve(blender)
 
     def _continue_row(self, run: Run) -> None:
         end = run.row.ordered[-1][1] if run.row else run.last

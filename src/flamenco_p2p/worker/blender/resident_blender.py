@@ -75,7 +75,8 @@ class ResidentBlender:
         self.lock = asyncio.Lock()
         self.early = EarlyBlender(on_start, on_end)
         self.pid = 0  # This is the id of the Blender that was started last.
-        self.cost: FrameCost | None = None  # This is the cost of Blender's last frame.
+        self.cost: FrameCost | None = None  # This is the cost of Blender's last steady frames.
+        self.estimate: FrameCost | None = None  # This is also known after a first frame.
         self.record: BlenderCosts | None = None  # Blender's last answer included these timings.
         self.used_bytes = 0  # This is Blender's memory, or 0 while it is closed.
         self.room_for_more = 0  # This many more Blenders of its size fit into the memory.
@@ -135,7 +136,7 @@ class ResidentBlender:
             await self._close_idle()
             self._memory = FrameMemory()
             self.warnings_of_file = []
-        self.cost = self.record = None
+        self.cost = self.estimate = self.record = None
         blender = (
             self._take()
             or self.early.take(setup)
@@ -156,6 +157,7 @@ class ResidentBlender:
             return status
         self._idle, self.cost, self.uses_card = blender, blender.cost, blender.uses_card
         self.card_assists, self.record = blender.card_assists, blender.record
+        self.estimate = blender.estimate
         # Measuring and closing outlive the farm's task. The next frame cancels only the closing.
         if self._measuring is None or self._measuring.done():
             self._measuring = asyncio.create_task(self._measure(blender))  # noqa: TID251
@@ -226,6 +228,7 @@ class OpenBlender:
         self.pid = 0
         # The first frame takes longer than the others, so its cost is left as None.
         self.cost: FrameCost | None = None
+        self.estimate: FrameCost | None = None
         self.record: BlenderCosts | None = None
         # True if reopening the file would leave no trace of earlier frames.
         self.can_reopen = False
@@ -239,7 +242,6 @@ class OpenBlender:
         self._mark = ""
         self._on_line: OnLine = self._keep_line
         self._first_lines: list[str] = []
-        self._first_request = 0.0, 0  # This is the first request's duration and frame count.
         self._answer: asyncio.Future[str] | None = None
         self._slowest_s = 0.0
         self._call_mark = ""
@@ -304,10 +306,8 @@ class OpenBlender:
         return None
 
     def _note_answer(self, answer: RenderAnswer, took_s: float) -> None:
-        if self.has_rendered:
-            self.cost = _cost_per_frame(answer, *self._first_request)
-        else:
-            self.cost, self._first_request = None, (took_s, answer.frames)
+        self.estimate = _cost_per_frame(answer)
+        self.cost = self.estimate if self.has_rendered and answer.is_steady else None
         self.has_rendered = True
         self.record = None if answer.costs is None else BlenderCosts(**answer.costs)
         self.can_reopen = answer.can_reopen
@@ -390,21 +390,15 @@ class OpenBlender:
         self._first_lines.append(line)
 
 
-def _cost_per_frame(answer: RenderAnswer, first_s: float, first_frames: int) -> FrameCost | None:
-    """Return the cost of one frame from Blender's answer; None if its frames were not typical."""
-    if not ((frames := answer.frames) and answer.is_steady):
+def _cost_per_frame(answer: RenderAnswer) -> FrameCost | None:
+    """Return the cost of one frame from Blender's answer; None if it has rendered none."""
+    if not answer.frames:
         return None
-    seconds = answer.frame_s or answer.seconds / frames
-    start_s = max(0.0, first_s - first_frames * seconds)
-    # A new Blender would prepare the scene twice more: once to keep it, and once to check it.
-    if answer.keeps_scene:
-        start_s *= 3
-    if answer.needs_earlier_frames:  # A new Blender would have to evaluate all earlier frames.
-        start_s = math.inf
+    seconds = answer.frame_s or answer.seconds / answer.frames
     processor_s = seconds * answer.processor_s / max(answer.seconds, 1e-6)
     return FrameCost(
-        seconds, processor_s, answer.cards, answer.draws, start_s, answer.card_assists,
-        answer.waiting_share,
+        seconds, processor_s, answer.cards, answer.draws, answer.card_assists,
+        answer.waiting_share, answer.needs_all_frames,
     )  # fmt: skip
 
 

@@ -21,11 +21,13 @@ Phase = Literal["rendering", "starting", "reopening", "copying", "saving"]
 class Slot:
     """Holds the programs of one task, and the Blender that stays open for the slot's next task.
 
+    `number` is 0 for a worker's first slot.
     `card` is the index of the graphics card that its frames may use; None means all cards.
     `is_suspended` is True while a person needs the machine.
     """
 
-    def __init__(self, registry: ProcessRegistry) -> None:
+    def __init__(self, registry: ProcessRegistry, number: int = 0) -> None:
+        self.number = number
         self._registry = registry
         self._pids: set[int] = set()
         self.card: int | None = None

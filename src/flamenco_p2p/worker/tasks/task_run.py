@@ -170,7 +170,7 @@ class TaskRun:
         self.began_s, self._slept_before_s = steady_s(), suspended_s()
         # This is set once the farm counts the task as begun. Only then are files shown or recorded.
         self.has_begun = asyncio.Event()
-        self.programs_have_ended = self.is_reporting = self._has_succeeded = False
+        self.programs_have_ended = self.is_reporting = self.has_succeeded = False
         self.lacks_device = self.was_suspended = False
         self.cost: FrameCost | None = None  # This is the cost of the task's last frame.
         self._blender_pid = 0  # This is 0 until the open Blender has rendered for this task.
@@ -245,7 +245,7 @@ class TaskRun:
             why = await _or_refusal(self._execute())
             for one in (watching, returning, asking):
                 one.cancel()
-            self.programs_have_ended, self._has_succeeded = True, why is None
+            self.programs_have_ended, self.has_succeeded = True, why is None
             self.programs_ended(self)
             # A very short task ends before the memory monitor has taken its first sample.
             if self._blender_pid and not self.memory.peak_bytes:
@@ -341,7 +341,7 @@ class TaskRun:
 
     def end_early(self) -> bool:
         """Render nothing more, but report what is finished; return False if nothing is."""
-        return self.purpose.end_early() or self._has_succeeded
+        return self.purpose.end_early() or self.has_succeeded
 
 
 @dataclass(eq=False)

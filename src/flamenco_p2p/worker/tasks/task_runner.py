@@ -1,8 +1,8 @@
 """Start, track and cancel the tasks that this worker holds.
 
 The state machine starts and ends the *present* task. The *reserved* one follows it in the same
-slot. On a machine that one task does not fill, more tasks of the job run *beside* it in further
-slots; they come and go with the present one.
+slot. On a machine that one task does not fill, more tasks of the job run *beside* it, in
+`further_slots`.
 """
 
 from __future__ import annotations
@@ -22,12 +22,14 @@ from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
 from flamenco_p2p.system import hardware, resources
 from flamenco_p2p.system.background import background
 from flamenco_p2p.worker import state_machine
+from flamenco_p2p.worker.blender.devices import uses_card
 from flamenco_p2p.worker.blender.shared_card import SharedCard
-from flamenco_p2p.worker.frames_at_once import FULL_CARD_SHARE, FramesAtOnce
+from flamenco_p2p.worker.frames_at_once import FULL_CARD_SHARE, LONGEST_PAUSE_S, FramesAtOnce, Room
 from flamenco_p2p.worker.giving_way import GivingWay, KeepAwake
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.state_machine import Event
+from flamenco_p2p.worker.tasks.further_slots import FurtherSlots
 from flamenco_p2p.worker.tasks.purposes import Batch, Comparison, Range
 from flamenco_p2p.worker.tasks.reports import Outbox
 from flamenco_p2p.worker.tasks.slot import Slot
@@ -38,9 +40,6 @@ log = logging.getLogger(__name__)
 
 RENEW_S: Final = 4.0
 """How often the worker tells the farm that it still counts on its next task."""
-
-CARD_MEMORY_EVERY_S: Final = 5.0
-"""How often the card's memory is read while it matters. Each reading starts a program."""
 
 _WATCH_S: Final = 30
 _PAUSE_S: Final = 3.0  # A worker waits this long between requests if long polling does not work.
@@ -72,11 +71,9 @@ class TaskRunner:
         self._watches_card = asyncio.Event()
         self._runs: dict[TaskRun, asyncio.Task[bool]] = {}
         self._present: TaskRun | None = None  # The present task stays here after it has ended.
-        self._more_slots: dict[int, Slot] = {}
-        # Each of these asyncio tasks fetches and runs tasks for the further slot with that number.
-        self._filling: dict[int, asyncio.Task[None]] = {}
-        # This is the present task's id while further slots should fetch tasks to run beside it.
-        self._beside_of: str | None = None
+        self.further = FurtherSlots(
+            farm, self._children, self.frames_at_once, self._begin_beside, self._cancel
+        )
         self._spare: asyncio.Task[None] | None = None
 
     @asynccontextmanager
@@ -93,16 +90,14 @@ class TaskRunner:
                 self._children.save_changes(),
                 self.giving_way.run(),
                 self._keep_awake.run(),
-                self._watch_card_memory(),
+                self._watch_cards(),
             ) as self._group,
         ):
             try:
                 yield self._group
             finally:
                 self.cancel_spare_blender()
-                for filling in self._filling.values():
-                    filling.cancel()
-                await self.finish_beside()
+                await self.further.abort()
                 await self.slot.resident_blender.close()
 
     @property
@@ -115,15 +110,26 @@ class TaskRunner:
         return await self._farm.may_i_run(task, wait_s=wait_s, nonstop_s=nonstop_s)
 
     def _new_run(self, kind: type[_Run], task: AssignedTask, slot: Slot) -> _Run:
-        self.frames_at_once.begin(_series_of(task))
         if slot is self.slot:
-            slot.card = self.frames_at_once.card_of(0)
+            self._begin_series(task)
+        slot.card = self.frames_at_once.card_of(slot.number)
         return kind(
             task, self.programs, self.outbox, slot, self._previews,
             self._options.file_provider, self._options.oom_score_adjust,
             _purpose_of, self._programs_ended, self._commands_ended, self._card,
             self._options.segment_encoders,
         )  # fmt: skip
+
+    def _begin_series(self, task: AssignedTask) -> None:
+        if (series := _series_of(task)) == self.frames_at_once.series:
+            return
+        self.frames_at_once.begin(series, _shot_of(task))
+        self._group.create_task(self.further.close_idle())
+        if not self._card.users() and uses_card(self.programs, task.device):
+            self._group.create_task(self._read_idle_cards())
+
+    async def _read_idle_cards(self) -> None:
+        self.frames_at_once.add_idle_reading(await asyncio.to_thread(hardware.card_loads))
 
     def _track(self, run: TaskRun, running: asyncio.Task[bool]) -> None:
         self._runs[run] = running
@@ -135,20 +141,10 @@ class TaskRunner:
             self._runs[run].cancel()
 
     def _programs_ended(self, run: TaskRun) -> None:
-        self.frames_at_once.is_in_use = self.giving_way.is_person_there
-        if run.cost is not None or not run.purpose.has_copies:
-            self.frames_at_once.time_frames(_series_of(run.task), run.cost)
-        if run.cost is not None:
-            self.frames_at_once.add(
-                _series_of(run.task),
-                run.cost,
-                frames=run.purpose.tasks_done,
-                ended_s=steady_s(),
-                running=1 + sum(one.resident_blender.has_rendered for one in self._filled_slots()),
-                room_for_more=run.slot.resident_blender.room_for_more,
-                idle_cores=run.slot.resident_blender.idle_cores,
-            )
-        if self.frames_at_once.watches_card or self._jobs_kept_on_card():
+        if _series_of(run.task) == self.frames_at_once.series:
+            self._measure(run)
+        self.further.programs_ended(run)
+        if self._reading_pause_s() is not None:
             self._watches_card.set()
         if run.slot is self.slot:
             # If a batch has ended early, give up the reserved task. Otherwise Blender would render
@@ -159,23 +155,38 @@ class TaskRunner:
                 reserved.has_turn.set()
             self._post(state_machine.ProgramsEnded(run.task.uuid))
 
-    async def _watch_card_memory(self) -> None:
-        """Tell `frames_at_once` regularly how full the card is.
+    def _measure(self, run: TaskRun) -> None:
+        rule, blender = self.frames_at_once, run.slot.resident_blender
+        count, rule.is_in_use = rule.count, self.giving_way.is_person_there
+        if run.cost is not None:
+            room = Room(blender.room_for_more, blender.idle_cores)
+            warm = 1 + self.further.count_warm()
+            rule.add(run.slot.number, run.cost, run.purpose.tasks_done, warm=warm, room=room)
+        elif not run.purpose.has_copies:
+            rule.add_unsteady(blender.estimate)
+        if rule.count != count:
+            log.info("from %d to %d Blenders at once, after %s", count, rule.count, run.cost)
 
-        A timer does this, because the card is emptiest at the end of a frame.
+    def _reading_pause_s(self) -> float | None:
+        kept_s = LONGEST_PAUSE_S if self._jobs_kept_on_card() else None
+        return self.frames_at_once.reading_pause_s or kept_s
+
+    async def _watch_cards(self) -> None:
+        """Tell `frames_at_once` regularly how busy and how full the cards are.
+
+        A timer does this, because a card is emptiest at the end of a frame.
         """
         while True:
-            await self._watches_card.wait()
-            await asyncio.sleep(CARD_MEMORY_EVERY_S)
-            if not (self._runs and (self.frames_at_once.watches_card or self._jobs_kept_on_card())):
-                self._watches_card.clear()
+            self._watches_card.clear()
+            if not self._runs or (pause_s := self._reading_pause_s()) is None:
+                await self._watches_card.wait()
                 continue
+            await asyncio.sleep(pause_s)
             blenders = len(self._card.users())
-            _, percent = await asyncio.to_thread(hardware.graphics_load)
-            share = (percent or 0.0) / 100
-            if share > FULL_CARD_SHARE and blenders <= 1:
+            cards = await asyncio.to_thread(hardware.card_loads)
+            if blenders <= 1 and any(card.memory > FULL_CARD_SHARE for card in cards):
                 self.programs.keeps_scene.update(dict.fromkeys(self._jobs_kept_on_card(), False))
-            self.frames_at_once.add_card_memory(share, blenders)
+            self.frames_at_once.add_reading(cards, blenders)
 
     def _jobs_kept_on_card(self) -> list[str]:
         """Return the running jobs whose kept scene takes memory of the graphics card."""
@@ -212,7 +223,7 @@ class TaskRunner:
         self.cancel_spare_blender()
         self.slot.resident_blender.early.want_spare(())
         self._group.create_task(self.slot.resident_blender.close())
-        self._group.create_task(self._close_more_slots())
+        self._group.create_task(self.further.close_idle())
 
     # --- The present task, which the state machine starts and ends.
 
@@ -233,7 +244,7 @@ class TaskRunner:
             self.drop_reserved(keeps_results=not reserved or reserved.task.attempt != task.attempt)
             self._present = run = self._new_run(TaskRun, task, self.slot)
             self._track(run, self._group.create_task(self._run_in_first_slot(run)))
-        self._begin_beside(task.uuid)
+        self.further.fill_beside(task.uuid)
 
     def cancel(self) -> None:
         if self._present is not None:
@@ -309,44 +320,13 @@ class TaskRunner:
 
     # --- Tasks that run in further slots, beside the present task.
 
-    @property
-    def beside(self) -> dict[str, TaskRun]:
-        return {run.task.uuid: run for run in self._runs if run.slot is not self.slot}
-
-    def _filled_slots(self) -> list[Slot]:
-        """Return the further slots that run a task, or are asking for their next one."""
-        return [slot for number, slot in self._more_slots.items() if number in self._filling]
-
-    def _begin_beside(self, present: str) -> None:
-        self._beside_of = present
-        for number in range(1, self.frames_at_once.count):
-            if number not in self._filling:
-                # This asyncio task needs no group: `finish_beside` or `running` ends it.
-                self._filling[number] = asyncio.create_task(self._fill_slot(number))  # noqa: TID251
-
-    async def _fill_slot(self, number: int) -> None:
-        slot, rule = self._more_slots.setdefault(number, Slot(self._children)), self.frames_at_once
-        try:
-            while (present := self._beside_of) is not None and number < rule.count:
-                slot.card = rule.card_of(number)
-                task = await self._farm.task_beside(present, rule.batch)
-                # If the worker has begun to stop or sleep meanwhile, the farm takes the task back.
-                if task is None or not self._beside_of or not await self._run_beside(task, slot):
-                    break
-            if number >= rule.count:
-                await slot.resident_blender.close()
-        except FarmError as error:
-            log.info("no task beside another one: %s", error)
-        finally:
-            del self._filling[number]
-
-    async def _run_beside(self, task: AssignedTask, slot: Slot) -> bool:
+    def _begin_beside(self, task: AssignedTask, slot: Slot) -> tuple[TaskRun, asyncio.Task[bool]]:
         log.info("task %s (%s), beside others", task.name, task.uuid)
         run = self._new_run(TaskRun, task, slot)
-        async with background(self._watch(run)) as together:
-            self._track(run, running := together.create_task(self._run_and_report(run)))
-            await asyncio.wait([running])
-        return not running.cancelled() and running.result()
+        self._track(run, running := self._group.create_task(self._run_and_report(run)))
+        watching = self._group.create_task(self._watch(run))
+        running.add_done_callback(lambda _: watching.cancel())
+        return run, running
 
     async def _watch(self, run: TaskRun) -> None:
         """Cancel a task when the farm says so, unless its own last report is the reason."""
@@ -361,21 +341,6 @@ class TaskRunner:
         if not run.is_reporting:
             self._cancel(run)
 
-    def cancel_beside(self) -> None:
-        self._beside_of = None
-        for run in self.beside.values():
-            self._cancel(run)
-
-    async def finish_beside(self) -> None:
-        """Fetch no more tasks for the further slots, and wait until their running tasks end."""
-        self._beside_of = None
-        await asyncio.gather(*self._filling.values(), return_exceptions=True)
-        await self._close_more_slots()
-
-    async def _close_more_slots(self) -> None:
-        for slot in list(self._more_slots.values()):
-            await slot.resident_blender.close()
-
 
 def _series_of(task: AssignedTask) -> str:
     """Return a name that tasks with comparable frame times share.
@@ -383,6 +348,12 @@ def _series_of(task: AssignedTask) -> str:
     That is the job, except that quick test frames for meeting a deadline get names of their own.
     """
     return f"{task.job} {[one.parameters.get(PROBE_PARAMETER) for one in task.commands[:1]]}"
+
+
+def _shot_of(task: AssignedTask) -> str:
+    """Return a name that a task shares with those of the shot's other versions."""
+    values = task.commands[0].parameters if task.commands else {}
+    return f"{values.get('shownFile') or values.get('blendfile')} {values.get(PROBE_PARAMETER)}"
 
 
 def _purpose_of(run: TaskRun) -> Purpose:

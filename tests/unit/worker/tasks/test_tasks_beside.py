@@ -18,6 +18,7 @@ from flamenco_p2p.worker.loop import WorkerLoop
 from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.programs import Programs
 from flamenco_p2p.worker.tasks import task_runner
+from flamenco_p2p.worker.tasks.further_slots import FurtherSlots
 from tests.unit.worker.fake_manager import FakeManager, serve_fake_manager
 from tests.unit.worker.test_loop import at_work
 
@@ -25,9 +26,7 @@ from tests.unit.worker.test_loop import at_work
 class ThreeAtOnce(FramesAtOnce):
     """A rule that has learned that three tasks fill this machine."""
 
-    def _begin(self, job: str) -> None:
-        super()._begin(job)
-        self._count = 3
+    count = 3
 
 
 @pytest.fixture
@@ -81,7 +80,7 @@ async def test_each_task_is_reported_and_the_next_one_is_asked_for_beside_the_ot
         first, second, third = await three_at_work(farm, worker, tmp_path)
         second.write_text("done")
         await farm.next_update(taskStatus="completed")
-        await until(lambda: tuple(worker._runner.beside) == ("task-3",))
+        await until(lambda: tuple(worker._runner.further._running) == ("task-3",))
         first.write_text("done")
         await farm.next_update(taskStatus="completed")
         while "running" not in farm.queries["task"]:
@@ -90,6 +89,25 @@ async def test_each_task_is_reported_and_the_next_one_is_asked_for_beside_the_ot
         third.write_text("done")
         await farm.next_update(taskStatus="completed")
     assert farm.statuses() == ["active"] * 3 + ["completed"] * 3
+
+
+@pytest.mark.posix
+async def test_a_task_that_is_handed_out_again_moves_to_the_first_slot(
+    farm: FakeManager, worker: WorkerLoop, tmp_path: Path
+) -> None:
+    async with at_work(worker):
+        first, second, third = await three_at_work(farm, worker, tmp_path)
+        before = [psutil.Process(pid) for pid in worker._runner._children.pids()]
+        farm.answers["task"].put_nowait((200, task(2, second)))
+        first.write_text("done")
+        await farm.next_update(taskStatus="completed")
+        await farm.next_update(taskStatus="active")
+        assert sum(one.is_running() for one in before) == 1
+        await until(lambda: len(worker._runner._children.pids()) == 2)
+        for pipe in (second, third):
+            pipe.write_text("done")
+            await farm.next_update(taskStatus="completed")
+    assert farm.statuses().count("completed") == 3
 
 
 @pytest.mark.posix
@@ -134,16 +152,13 @@ async def test_a_worker_sleeps_after_the_end_of_its_present_tasks(
         assert await farm.next_call("state-changed") == {"status": "asleep"}
 
 
-async def test_a_task_that_arrives_while_the_worker_stops_does_not_begin(
-    worker: WorkerLoop,
-) -> None:
+async def test_a_task_that_arrives_while_the_worker_stops_does_not_begin() -> None:
     answer: asyncio.Future[AssignedTask] = asyncio.get_running_loop().create_future()
-    runner = worker._runner
-    runner._farm, runner._new_run = Mock(task_beside=Mock(return_value=answer)), Mock()
-    runner._begin_beside("task-1")
-    await asyncio.sleep(0)
-    runner._farm.task_beside.assert_called()
-    runner.cancel_beside()
+    farm, begin = Mock(task_beside=Mock(return_value=answer)), Mock()
+    slots = FurtherSlots(farm, Mock(), ThreeAtOnce(4), begin, Mock())
+    slots.fill_beside("task-1")
+    await until(lambda: farm.task_beside.called)
+    slots.cancel()
     answer.set_result(AssignedTask("task-2", "job-1", "a task"))
-    await runner.finish_beside()
-    runner._new_run.assert_not_called()
+    await slots.finish()
+    begin.assert_not_called()
