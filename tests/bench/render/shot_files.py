@@ -18,7 +18,7 @@ SCRIPT = Path(__file__).with_name("shot_scenes.py")
 SHOTS = (
     "eevee", "workbench", "workbench-script", "workbench-particles", "cycles-flight",
     "cycles-character", "cycles-changing", "cycles-script", "cycles-persistent", "character",
-    "scatter", "textures", "passes",
+    "scatter", "textures", "passes", "workbench-hd", "cycles-hd",
 )  # fmt: skip
 LAST_FRAME = 5000
 CALIBRATION_S = 3.0

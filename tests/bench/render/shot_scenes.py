@@ -295,6 +295,14 @@ def add_passes(size):
         tree.links.new(passes[name], files.inputs[name])
 
 
+def in_full_hd(add_content, size):
+    """Add a shot's content, and save large frames, whose files cost more than their rendering."""
+    add_content(size)
+    set_resolution(1920, size)
+    bpy.context.scene.render.image_settings.color_depth = "16"
+    bpy.context.scene.display.render_aa = "OFF"
+
+
 SHOTS = {
     "eevee": (EEVEE, add_set),
     "workbench": (WORKBENCH, add_set),
@@ -309,6 +317,8 @@ SHOTS = {
     "scatter": (EEVEE, add_scatter),
     "textures": (EEVEE, add_textured_crates),
     "passes": (EEVEE, add_passes),
+    "workbench-hd": (WORKBENCH, partial(in_full_hd, add_character)),
+    "cycles-hd": (CYCLES, partial(in_full_hd, add_character)),
 }
 
 
