@@ -26,7 +26,6 @@ from flamenco_p2p.cluster.persistence import disk_reserve
 from tests.integration.network.lab.namespaces import leave_the_machines_network
 from tests.support import forked_children, forks
 from tests.support.leftovers import IN_WINE, leaving_nothing_behind
-from tests.support.variables import ALWAYS_COMPARE
 from tests.support.versions import embedded_version, installed_version, numbers
 
 ONLY_ROOT_INSTALLS = {
@@ -48,8 +47,6 @@ settings.load_profile("seeded")
 gc.set_threshold(200_000, 20, 50)  # this saves a third of the collection of tests
 # Else Blender's threads that simulate cloth spin, for seconds on a busy machine.
 os.environ["OMP_WAIT_POLICY"] = "passive"
-# Else no frame of the tests' quick scenes would be kept from an earlier version.
-os.environ[ALWAYS_COMPARE] = "1"
 disk_reserve.SIZE_BYTES //= 8  # else the folders of a thousand nodes take 20 GB
 if IN_WINE:  # else the first Blender starts the desktop, which keeps its error stream open
     ctypes.windll.user32.GetDesktopWindow()

@@ -26,8 +26,7 @@ class FinishedFrame(FrameFiles, frozen=True):
 
     `key`: if its worker has made one. `opened`: the shared files that it was rendered from.
     `has_raw_passes`: its machine has saved them, and may still have them. `is_finished_again`: it
-    was made from them. `rendering_s`: without the start of its Blender, which is `starting_s`; None
-    if the frame is from an earlier version, or existed already.
+    was made from them.
     """
 
     ended_ms: int = 0
@@ -38,8 +37,6 @@ class FinishedFrame(FrameFiles, frozen=True):
     opened: tuple[OpenedFile, ...] = ()
     has_raw_passes: bool = False
     is_finished_again: bool = False
-    rendering_s: float | None = None
-    starting_s: float = 0.0
 
 
 class FinishedFrames(Struct, frozen=True, kw_only=True):

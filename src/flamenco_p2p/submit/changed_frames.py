@@ -43,10 +43,9 @@ from flamenco_p2p.submit.job_sources import JobSource, JobSources
 from flamenco_p2p.submit.kept_frames import is_check_wanted
 from flamenco_p2p.submit.keys.key_blender import KeyBlender
 from flamenco_p2p.submit.keys.miniature_check import MiniatureCheck
-from flamenco_p2p.submit.keys.quick_shots import is_quick_shot
 from flamenco_p2p.submit.keys.search import KeySearch
 from flamenco_p2p.submit.keys.stored_keys import StoredKeys
-from flamenco_p2p.submit.keys.versions import MOST_VERSIONS, files_of_new, versions_for_keys
+from flamenco_p2p.submit.keys.versions import files_of_new, versions_for_keys
 from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE
 from flamenco_p2p.submit.out_of_date import Comparison, differing_settings
 from flamenco_p2p.submit.preflight import checked_blend
@@ -56,9 +55,9 @@ from flamenco_p2p.wire.submissions import ChangedFrames, SubmissionWanted
 
 _FORMAT: Final = frozenset({"format", "has_previews"})
 _MAX_CAUSES: Final = 100
+_MOST_VERSIONS: Final = 20
 _RENDER_ALL: Final = "Render all frames this time."
 _SAVED_MEANWHILE: Final = "A file was saved during the submission."
-_QUICKER: Final = "That is quicker than finding the unchanged ones."
 _NO_VERSION: Final = (
     "No job with these settings was completed from this file on this machine, so there are no "
     "frames to keep."
@@ -157,9 +156,6 @@ async def new_version(
         return found
     if not (last := await versions_for_keys(comparison, new, 1)):
         return found
-    if await is_quick_shot(comparison, new, last[0]):
-        proof = _Proof(set(), [*changes.causes], _QUICKER)
-        return NewVersion(_described(_Earlier.of(changes), new.frames, set(), proof))
     changes = structs.replace(changes, is_estimate=True)
     if not changes.kept:
         job_id = last[0].source.job_id
@@ -185,7 +181,7 @@ async def by_keys(
     async with FarmClient(context.url()) as farm:
         sources = JobSources(context.sources or context.folder, context.digests)
         comparison = Comparison(farm, sources)
-        versions = await versions_for_keys(comparison, files.source, MOST_VERSIONS)
+        versions = await versions_for_keys(comparison, files.source, _MOST_VERSIONS)
         search = KeySearch(blender, comparison, files, versions)
         await search.run()
         frames = files.source.frames

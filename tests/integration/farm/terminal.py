@@ -26,7 +26,6 @@ from tests.integration.farm.api import requests
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.running import ROOT
 from tests.support.forked_nodes import start_process
-from tests.support.variables import inherited_variables
 
 LIMIT_S = 240  # enough for a busy machine
 ORRERY = bundled_folder("examples") / "orrery.blend"
@@ -37,7 +36,7 @@ def command(*arguments: str) -> list[str]:
 
 
 def environment(data_dir: Path) -> dict[str, str]:
-    kept = inherited_variables()
+    kept = {key: value for key, value in os.environ.items() if "FLAMENCO" not in key}
     return {**kept, "PYTHONPATH": str(ROOT / "src"), "FLAMENCO_P2P_DATA_DIR": str(data_dir)}
 
 
@@ -113,7 +112,7 @@ class Farm:
 
     def _environment(self) -> dict[str, str | None]:
         """Return the environment of a command; None removes a variable."""
-        others = dict.fromkeys(os.environ.keys() - inherited_variables().keys())
+        others = {key: None for key in os.environ if "FLAMENCO" in key}
         return {**others, "FLAMENCO_P2P_DATA_DIR": str(self.data_dir)}
 
     @contextmanager

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
+import os
 import subprocess
 import sys
 import time
@@ -22,7 +23,6 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile, encode_manifest
 from tests.integration.farm.running import ROOT
 from tests.support.forked_nodes import start_process
-from tests.support.variables import inherited_variables
 from tests.support.waiting import gave_up
 
 HOSTILE: Final = "<img src=x onerror=alert(1)> {{7*7}}"
@@ -93,7 +93,7 @@ class Farm:
         eventually(lambda: len(self.workers()) == len(self._names))
 
     def _start(self, name: str, *more: str, port: int = 0) -> None:
-        kept = inherited_variables()
+        kept = {key: value for key, value in os.environ.items() if "FLAMENCO" not in key}
         kept["XDG_CURRENT_DESKTOP"] = "XFCE"  # which starts programs at login
         self.nodes[name] = start_process(
             [

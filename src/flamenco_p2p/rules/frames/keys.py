@@ -7,10 +7,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Container, Iterable, Mapping
-from statistics import fmean
 from typing import Final, NamedTuple
 
-from flamenco_p2p.farm.kept import FinishedFrame
 from flamenco_p2p.in_blender.protocol.keys import KeySet
 
 # Frame keys, the digests that prove a frame unchanged, need at least this version of Blender.
@@ -24,8 +22,6 @@ _SHARE_OF_MEMORY: Final = 0.5
 # Computing frame keys gets at least this long, as Blender must first open two versions of the file.
 _LEAST_S: Final = 20.0
 _LEAST_FOR_OLDER_S: Final = 3.0
-# Even in a light scene, Blenders for two versions have to start, and a frame is checked.
-_FIXED_S: Final = 3.0
 
 _VERSION_NUMBER: Final = re.compile(r"(?:[\W_]v)?[\W_]*\d+$")
 _NAMED_VERSION: Final = re.compile(r"[\W_]v[\W_]*\d+$", re.IGNORECASE)
@@ -102,28 +98,6 @@ def has_room_for_two(peak_bytes: int, available_bytes: int) -> bool:
     `peak_bytes` is the most memory that a render of the scene has used, or 0 if that is unknown.
     """
     return 0 < 2 * peak_bytes <= _SHARE_OF_MEMORY * available_bytes
-
-
-def is_rendering_quicker(frames: int, earlier: Collection[FinishedFrame]) -> bool:
-    """Return whether rendering all `frames` is quicker than searching for the unchanged ones.
-
-    `earlier` are the frames of the versions that the search would look at. The answer is no if one
-    of their numbers was never timed.
-    """
-    slowest_s: dict[int, float] = {}
-    for one in earlier:
-        if one.rendering_s is not None:
-            slowest_s[one.frame] = max(one.rendering_s, slowest_s.get(one.frame, 0.0))
-    if not earlier or any(one.frame not in slowest_s for one in earlier):
-        return False
-    search_s = _FIXED_S + min((one.starting_s for one in earlier if one.starting_s), default=0.0)
-    return _SHARE_OF_SAVINGS * frames * fmean(slowest_s.values()) < search_s
-
-
-def may_be_rendering_quicker(frames: int, last: Collection[FinishedFrame]) -> bool:
-    """Return whether older versions need to be read for `is_rendering_quicker`."""
-    timed = [one for one in last if one.rendering_s is not None]
-    return not timed or is_rendering_quicker(frames, timed)
 
 
 def time_for_keys_s(frames: int, found: int, frame_s: float) -> float:

@@ -49,7 +49,6 @@ class KeptReads(Reads):
                 results = [one for one in results if names.frame_in_path(one.path) == frame]
                 paths = [one for one in paths if names.frame_in_path(one) == frame]
             completion = state.completion
-            is_earlier = completion.kept or completion.finished_again or completion.skipped
             finished = FinishedFrame(
                 frame,
                 tuple(results),
@@ -62,8 +61,6 @@ class KeptReads(Reads):
                 opened=completion.opened,
                 has_raw_passes=frame in _pass_names(state),
                 is_finished_again=bool(completion.finished_again),
-                rendering_s=None if is_earlier else state.seconds / max(1, state.steps),
-                starting_s=completion.times.starting if completion.times else 0.0,
             )
             found.append(finished)
         return found

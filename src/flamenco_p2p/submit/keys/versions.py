@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import os
 from contextlib import suppress
-from typing import Any, Final, NamedTuple
+from typing import Any, NamedTuple
 
 from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import as_record
@@ -22,8 +22,6 @@ from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
 from flamenco_p2p.submit.out_of_date import Comparison
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.submissions import SubmissionWanted
-
-MOST_VERSIONS: Final = 20
 
 
 class Version(NamedTuple):

@@ -18,7 +18,6 @@ from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.integration.farm.terminal import LIMIT_S, Farm
 from tests.support.leftovers import leaving_nothing_behind
-from tests.support.variables import inherited_variables
 
 pytestmark = [pytest.mark.real_program, pytest.mark.each_wheel]
 
@@ -123,7 +122,7 @@ def _node_found_in_blender() -> str:
         "import sys; (one,) = (v for k, v in sys.modules.items() if k.endswith('core.find_node')); "
         "print('found', one.own_node().url)"
     )
-    kept = inherited_variables()
+    kept = {key: text for key, text in os.environ.items() if "FLAMENCO" not in key}
     done = subprocess.run(
         [*BLENDERS["installed"], "-b", "--python-expr", script],
         env=kept, capture_output=True, text=True, timeout=LIMIT_S, check=True,

@@ -2,7 +2,6 @@
 
 import pytest
 
-from flamenco_p2p.farm.kept import FinishedFrame
 from flamenco_p2p.in_blender.protocol.keys import KeySet
 from flamenco_p2p.rules.frames import keys
 
@@ -53,30 +52,3 @@ def test_two_versions_are_only_opened_at_once_if_they_surely_fit_into_memory():
     assert keys.has_room_for_two(2, 8)
     assert not keys.has_room_for_two(3, 8)
     assert not keys.has_room_for_two(0, 8)
-
-
-def version(*seconds, starting_s=0.0):
-    return [
-        FinishedFrame(frame, rendering_s=one, starting_s=starting_s)
-        for frame, one in enumerate(seconds)
-    ]
-
-
-@pytest.mark.parametrize(
-    ("frames", "earlier", "is_quicker"),
-    [
-        pytest.param(24, version(*[0.2] * 24), True, id="quick frames"),
-        pytest.param(240, version(*[0.2] * 24), False, id="many of them"),
-        pytest.param(24, version(*[0.1] * 23, 60), False, id="one slow frame"),
-        pytest.param(24, version(*[0.5] * 24), False, id="a file that opens at once"),
-        pytest.param(24, version(*[0.5] * 24, starting_s=9), True, id="one that opens slowly"),
-        pytest.param(2, version(0.1, None), False, id="a kept frame of unknown cost"),
-        pytest.param(2, version(0.1, None) + version(0.1, 0.1), True, id="a quick kept frame"),
-        pytest.param(2, version(0.1, 0.1) + version(60, 60), False, id="a slow older version"),
-        pytest.param(2, [], False, id="nothing known"),
-    ],
-)
-def test_the_search_is_left_out_where_its_fixed_costs_outweigh_the_frames(
-    frames, earlier, is_quicker
-):
-    assert keys.is_rendering_quicker(frames, earlier) == is_quicker
