@@ -539,15 +539,15 @@ async def test_a_blender_that_has_drawn_soon_frees_the_cards_memory(
         await context.first_end.wait()
 
 
-@pytest.mark.parametrize(("name", "needs_earlier"), [("animated", False), ("sparkling", True)])
-async def test_blender_tells_what_a_further_one_would_cost(
-    context: RecordingContext, scenes: Path, tmp_path: Path, name: str, *, needs_earlier: bool
+@pytest.mark.parametrize("name", ["animated", "sparkling"])
+async def test_blender_tells_that_further_ones_may_help(
+    context: RecordingContext, scenes: Path, tmp_path: Path, name: str
 ) -> None:
     file = scenes / name / "scene.blend"
     for frame in (1, 2):
         await run_command("blender-render", render(file, tmp_path, frame), context)
     cost = context.measurements[-1]
-    assert (cost.draws, math.isinf(cost.start_s)) == (False, needs_earlier)
+    assert (cost.draws, cost.needs_one_blender) == (False, False)
 
 
 # The scene with the most parts also shows that nothing depends on Blender being forked.

@@ -214,6 +214,7 @@ async def test_a_simulation_that_may_differ_after_a_gap_gets_a_remark(
     shot.make(parts)
     await shot.render([1, 2])
     assert not shot.context.remarks
+    assert shot.context.resident_blender.estimate.needs_one_blender
     await shot.render_task(9)
     assert shot.context.remarks == [str(Notice(remarks.SIMULATION_MAY_DIFFER))]
 
