@@ -4,7 +4,7 @@ import re
 import subprocess
 from pathlib import Path
 
-RELEASE = "0.5.0"
+RELEASE = "0.6.0"
 """The version of a checkout without this release's tag, such as a shallow clone or an archive."""
 
 _CHECKOUT = Path(__file__).parents[1]

@@ -11,7 +11,7 @@ __all__ = [
 try:
     from flamenco_p2p._version import __version__  # written when the program is installed
 except ImportError:
-    __version__ = "0.5.0"
+    __version__ = "0.6.0"
 
 TYPE_CHECKING = False  # without importing `typing`
 if TYPE_CHECKING:
