@@ -32,12 +32,7 @@ _PLAIN_IN_VIEW = (
 Json = Mapping[str, Any]
 T = TypeVar("T")
 
-# For each scene setting that can speed up a render, this gives its field in a job's summary and its
-# label in Blender.
-SPEED_UPS = {
-    "render.use_persistent_data": ("speed_up", "Persistent Data"),
-    "cycles.denoising_use_gpu": ("gpu_denoising", "Denoise on GPU"),
-}
+PERSISTENT_DATA = "render.use_persistent_data"
 
 
 @dataclass(frozen=True)
@@ -205,8 +200,8 @@ class Job:
     # The frames arrive in this folder. Empty if it is unknown or on another machine.
     folder: str = ""
     picture: Picture | None = None
-    # The keys are settings from `SPEED_UPS`. The values say how many times as fast they render.
-    speed_ups: Mapping[str, float] = field(default_factory=dict)
+    # How many times as fast it renders with Persistent Data; 0 if that is unknown.
+    speed_up: float = 0.0
     in_folder: FolderContents = FolderContents()
     unchecked: str = ""  # This sentence says why the job's files could not be checked for changes.
     # True if the farm has copied the job's files. False if they are in a shared folder, where
@@ -461,11 +456,7 @@ def read_job(raw: Json) -> Job:
         left_s=eta.get("likely_s"),
         frame_done=float((raw.get("frame") or {}).get("done") or 0),
         deadline=_read_deadline(summary.get("deadline") or {}),
-        speed_ups={
-            setting: float(factor)
-            for setting, (key, _) in SPEED_UPS.items()
-            if (factor := (summary.get(key) or {}).get("factor"))
-        },
+        speed_up=float((summary.get("speed_up") or {}).get("factor") or 0),
         has_copies=bool(raw.get("storage")),
         listed=(raw,),
     )

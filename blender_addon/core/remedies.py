@@ -25,13 +25,12 @@ def remedy_for(job: Job) -> str:
     return _CHANGES.get(job.action.kind, "")
 
 
-def job_to_speed_up(jobs: Sequence[Job], blendfile: str, scene: str) -> Job | None:
-    """Return the newest job of a scene, if the farm has found a setting that renders it faster.
+def newest_job(jobs: Sequence[Job], blendfile: str, scene: str) -> Job | None:
+    """Return the job of a scene to which a faster setting applies.
 
     Earlier jobs do not count, since the scene may have changed after them.
     """
-    job = next((one for one in jobs if is_of_scene(one, blendfile, scene)), None)
-    return job if job and job.speed_ups else None
+    return next((one for one in jobs if is_of_scene(one, blendfile, scene)), None)
 
 
 def is_of_scene(job: Job, blendfile: str, scene: str) -> bool:

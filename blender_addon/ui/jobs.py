@@ -363,7 +363,7 @@ class FLAMENCO_P2P_OT_choose_samples(bpy.types.Operator):
 
 
 class FLAMENCO_P2P_OT_use_persistent_data(bpy.types.Operator):
-    """Switch this on in the scene, and for the rest of its job. The farm has tried it on a frame"""
+    """Switch this on in the scene, and for the rest of its job"""
 
     bl_idname = "flamenco_p2p.use_persistent_data"
     bl_label = "Use Faster Setting"

@@ -9,14 +9,15 @@ import bpy
 from bpy.props import StringProperty
 
 from flamenco_p2p.in_blender.devices.device_choice import wants_card
+from flamenco_p2p.rules.jobs.scene_warnings import GPU_DENOISING_KIND, GPU_DENOISING_OVERRIDE
 from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 
-from ..core.answers import SPEED_UPS
+from ..core.answers import PERSISTENT_DATA
 from ..core.errors import FarmError
 from ..core.formatting import clock_text, counted, short_text, submission_text
 from ..core.frames import count_frames
 from ..core.growing_image import IMAGE_JOB_TYPE
-from ..core.remedies import CANCEL, earlier_versions, job_to_speed_up, superseded_job
+from ..core.remedies import CANCEL, earlier_versions, newest_job, superseded_job
 from ..core.submission import FilesMoved, FramesExist, NeedsConsent
 from ..core.watch import VIEWED_PAUSE_S
 from . import combinations, farm, job_settings, problem_report, widgets
@@ -241,14 +242,25 @@ def _draw_finding(layout, width, finding, icon):
 
 
 def _draw_speed_up(layout, width, scene, jobs):
-    """Offer the settings with which the scene's newest job is faster, until the scene has them."""
-    job = scene.render.engine == "CYCLES" and job_to_speed_up(jobs, bpy.data.filepath, scene.name)
-    for setting, factor in job.speed_ups.items() if job else ():
+    """Offer faster settings for the scene and its newest job, until the scene has them."""
+    if scene.render.engine != "CYCLES":
+        return
+    job = newest_job(jobs, bpy.data.filepath, scene.name)
+
+    def offer(setting, sentence, button, details=""):
         if not attrgetter(setting)(scene):
-            sentence = f"About {factor:g} times as fast with {SPEED_UPS[setting][1]}"
-            arguments = {"job": job.id, "setting": setting}
-            finding = Finding(sentence, "Use It", "flamenco_p2p.use_persistent_data", arguments)
+            arguments = {"job": job.id if job else "", "setting": setting}
+            operator = "flamenco_p2p.use_persistent_data"
+            finding = Finding(sentence, button, operator, arguments, details=details)
             _draw_finding(layout, width, finding, "INFO")
+
+    if job and job.speed_up:
+        sentence = f"About {job.speed_up:g} times as fast with Persistent Data"
+        offer(PERSISTENT_DATA, sentence, "Use It")
+    for one in saved_file.problems:
+        if one.kind == GPU_DENOISING_KIND and wants_card(scene) and scene.cycles.use_denoising:
+            details = f"{one.sentence} {one.remedy}"
+            offer(GPU_DENOISING_OVERRIDE, one.short_sentence, "Denoise on GPU", details)
 
 
 class FLAMENCO_P2P_PT_jobs(Subpanel, bpy.types.Panel):

@@ -9,7 +9,7 @@ import bpy
 from bpy.props import StringProperty
 
 from flamenco_p2p.in_blender.submission.used_addons import used_addons
-from flamenco_p2p.rules.jobs.scene_warnings import is_solved
+from flamenco_p2p.rules.jobs.scene_warnings import GPU_DENOISING_KIND, is_solved
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.system.blender_variables import chosen_colours
 
@@ -28,7 +28,8 @@ SLOWNESS_FACTOR = 3  # After a slow report, the next one waits this many times a
 # is not shown.
 CHECKED_LIVE = {"unsaved", "camera", "layers", "engine", "denoiser"}
 # The kinds "outside", "built" and "awaited" only inform, and need no action from the artist.
-UNSHOWN = CHECKED_LIVE | {"outside", "built", "awaited"}
+# The panel shows denoising on the card as an offer.
+UNSHOWN = CHECKED_LIVE | {"outside", "built", "awaited", GPU_DENOISING_KIND}
 UNBAKED = "unbaked"  # The module `checks` finds only some of the unbaked simulations.
 BUTTONS = {
     "addon": ("Copy It", "flamenco_p2p.copy_addon"),

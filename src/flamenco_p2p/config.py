@@ -100,6 +100,8 @@ TEMPLATE = """\
 # task_types = ["blender", "ffmpeg", "file-management", "misc"]   # the tasks that it takes
 # blenders = ["/opt/blender-4.5/blender"]   # Blenders that are not found automatically
 # unused_cards = []             # graphics cards to keep out, as the machine's page names them
+# denoise_on_gpu = false        # true: jobs from this machine that render on a graphics card also
+                                # denoise there; this is faster, with slightly different pixels
 # once = false                  # true: stop after one task, or if there is none
 # temporary = false             # true: never vote, and leave the farm when there is nothing to do
 # leave_after = "3m"            # a temporary node leaves after this long without work
@@ -143,6 +145,7 @@ class Config(Struct, kw_only=True):
     task_types: tuple[str, ...] = ("blender", "ffmpeg", "file-management", "misc")
     blenders: tuple[str, ...] = ()
     unused_cards: tuple[str, ...] = ()
+    denoise_on_gpu: bool = False
     once: bool = False
     temporary: bool = False
     leave_after: str = "3m"

@@ -284,6 +284,7 @@ class _Node:
                 blob_path=self.blobs.path,
                 workspaces=self.transfers.workspaces,
                 blender_for_keys=self._blender_for_keys,
+                denoises_on_gpu=lambda: self.config.denoise_on_gpu,
                 runs_scripts=lambda: (
                     self.worker is not None and self.worker.runs_scripts(self.settings.variables)
                 ),

@@ -30,7 +30,7 @@ SAFE = {
         "worker/blender/output_parser.py: line", "worker/blender/reads.py",
         "worker/commands/blender_run.py: line", "worker/commands/blender_run.py: _EARLIER_FRAME",
         "worker/commands/ffmpeg.py: line", "worker/blender/output_parser.py: re.compile",
-        "worker/commands/blender_run.py: _DENOISED", "worker/blender/pictures.py: lines",
+        "worker/blender/pictures.py: lines",
         "worker/commands/context.py: OBSERVED", "blender_addon/core/remote_node.py: NOT_PACKED",
         "worker/blender/frame_sources.py: lines", "worker/blender/staged_files.py: lines",
         "worker/video/encoders.py: line",

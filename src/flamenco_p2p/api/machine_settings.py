@@ -29,6 +29,7 @@ async def fetch_machine_settings(farm: Farm) -> wire.MachineSettings:
         disk_limit_bytes=share.quota_bytes,
         cards=() if worker is None else tuple(worker.card_names),
         unused_cards=farm.config.unused_cards,
+        denoise_on_gpu=farm.config.denoise_on_gpu,
     )
 
 

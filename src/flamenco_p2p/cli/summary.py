@@ -23,7 +23,6 @@ from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.library.lookup import ListedSet, title
 from flamenco_p2p.library.views import job_details, view_of
-from flamenco_p2p.rules.jobs.speed_ups import speed_ups
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE
 from flamenco_p2p.rules.released_sentences import read_cause, shown_activity
 from flamenco_p2p.wire.farm_info import ClusterNode
@@ -150,7 +149,7 @@ def is_compiling(job: Job) -> bool:
 
 
 def offers_speed_up(job: Job) -> bool:
-    return any(not (one.is_used and one.factor) for one in speed_ups(job.summary).values())
+    return any(one.topic == Topic.SPEED_UP and one.actions for one in view_of(job).notices)
 
 
 class StateFilter:

@@ -97,7 +97,6 @@ class AssignedTask(msgspec.Struct, frozen=True):
     is_own: bool = True
     batch: list[BatchTask] = []
     compared_frames: tuple[int, int] | None = None
-    compared_setting: str = ""
     holds: HoldOrder | None = None
     raw_passes: PassOrder | None = None
     kept_scene: SceneOrder | None = None

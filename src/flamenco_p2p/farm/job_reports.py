@@ -53,14 +53,12 @@ class Repair(Struct, frozen=True, kw_only=True):
 class Preparation(Struct, frozen=True, kw_only=True):
     """How much of a frame's time passed before Cycles' first sample, without Persistent Data.
 
-    `denoising_s`: at most how long the processor denoised, where the graphics card could.
     `is_first`: it was the first frame of its Blender.
     """
 
     preparing_s: Annotated[float, Meta(ge=0, le=1e9)]
     frame_s: Annotated[float, Meta(ge=0, le=1e9)]
     is_first: bool = False
-    denoising_s: Annotated[float, Meta(ge=0, le=1e9)] = 0.0
 
 
 class BlenderCosts(Struct, frozen=True, omit_defaults=True):
@@ -111,8 +109,7 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     again without submitting another file. `failure`: in one sentence, why the job has failed, or
     why it waits until somebody does something. `repair`: what removes the cause. `needs_attention`:
     nobody has dismissed this, and no later job of the same file is done. `speed_up`: what
-    Persistent Data gains, if a frame had the same pixels with it; `gpu_denoising`: what
-    denoising on the graphics card gains. `waits_for`: other jobs or a
+    Persistent Data gains, if a frame had the same pixels with it. `waits_for`: other jobs or a
     time, in a sentence; `is_held_up`: these will not end by themselves. `holds_up`: the jobs that
     wait for this one in vain, in a sentence. `version`: its number among the jobs of its shot, if
     there were several; `scene`: its scene, if they render several; `origin`: what tells it from a
@@ -134,7 +131,6 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     repair: Repair | None = None
     needs_attention: bool = False
     speed_up: SpeedUp | None = None
-    gpu_denoising: SpeedUp | None = None
     waits_for: str = ""
     is_held_up: bool = False
     holds_up: str = ""

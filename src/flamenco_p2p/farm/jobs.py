@@ -425,7 +425,7 @@ class Assignment(Struct, frozen=True, kw_only=True):
     added to the job later, so that all files in the place of its frames are older. `checkout`: as
     in the job; its outputs begin in an empty folder, so that no file is stale. `batch`: the
     tasks that are reserved to be rendered with it. `compared_frames`: the task is not rendered; the
-    last of these frames is compared with and without the override `compared_setting`.
+    last of these frames is compared with and without Persistent Data.
     """
 
     task: TaskKey
@@ -448,7 +448,6 @@ class Assignment(Struct, frozen=True, kw_only=True):
     checkout: Checkout | None = None
     batch: tuple[BatchTask, ...] = ()
     compared_frames: tuple[int, int] | None = None
-    compared_setting: str = ""
 
     @classmethod
     def with_copied_files(

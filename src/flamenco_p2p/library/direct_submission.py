@@ -7,6 +7,7 @@ caches file hashes for this user. Loading it takes a while, so `node_submission`
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager, closing
 from functools import partial
@@ -14,7 +15,7 @@ from pathlib import Path
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.config import os_name
+from flamenco_p2p.config import load_config, os_name
 from flamenco_p2p.data_folder import cache_folder
 from flamenco_p2p.farm.files import Blob, Retouches
 from flamenco_p2p.files.existing_output import existing_output
@@ -88,6 +89,7 @@ async def _local_context(target: TargetNode) -> AsyncIterator[SubmissionContext]
         url = await asyncio.to_thread(target.url)
         cache = cache_folder() / "digests.db"
         digests = await asyncio.to_thread(DigestCache, cache, clock.now_ms())
+        settings = await asyncio.to_thread(load_config, target.data_dir, os.environ, {})
         async with temporary_folder() as folder:
             try:
                 yield SubmissionContext(
@@ -101,6 +103,7 @@ async def _local_context(target: TargetNode) -> AsyncIterator[SubmissionContext]
                     sources=cache_folder() / job_sources.FOLDER,
                     folder=folder,
                     blender_for_keys=partial(blender_for_keys, target.data_dir),
+                    denoises_on_gpu=lambda: settings.config.denoise_on_gpu,
                 )
             finally:
                 await asyncio.to_thread(digests.close)

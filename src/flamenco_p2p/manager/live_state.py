@@ -48,7 +48,7 @@ from flamenco_p2p.rules.jobs.job_views import JobFacts
 from flamenco_p2p.rules.jobs.repairs import Obstacle, obstacle
 from flamenco_p2p.rules.jobs.scheduling import can_work_on, is_schedulable
 from flamenco_p2p.rules.jobs.shots import shot_version
-from flamenco_p2p.rules.jobs.speed_ups import SETTINGS, scene_key, with_speed_ups
+from flamenco_p2p.rules.jobs.speed_ups import scene_key, with_speed_up
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.waiting_reasons import status_reason
 from flamenco_p2p.rules.queue.deadlines import with_deadline
@@ -292,7 +292,7 @@ class LiveState:
             current = self.without_deleted_tag(self.with_current_steps(job))
             machines = len(at_work.get(job.id, ()))
             summary = job_summary(current, machines, self._obstacle(current, machines))
-            summary = with_speed_ups(summary, current, self.gains)
+            summary = with_speed_up(summary, current, self.gains)
             if version := self.versions.number(job.id):
                 scene, origin = self.versions.scene(job.id), self.versions.origin(job.id)
                 summary = structs.replace(
@@ -383,11 +383,7 @@ class LiveState:
         if not new:
             return []
         self.gains = dict([*(self.gains | new).items()][-MAX_GAINS:])
-        return [
-            events.JobChanged(job=job)
-            for job in self.jobs.values()
-            if any(scene_key(job, setting) in new for setting in SETTINGS.values())
-        ]
+        return [events.JobChanged(job=job) for job in self.jobs.values() if scene_key(job) in new]
 
     def reset_timeouts(self, now_ms: int) -> None:
         self.seen_ms = dict.fromkeys(self.workers, now_ms)

@@ -68,7 +68,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     stored file, and lay out a checkout. `blender_for_keys` returns the command of the Blender that
     makes keys, given the artist's Blender and the version that saved the file. `runs_scripts` says
     whether this machine's worker runs the scripts in submitted files. `inventory_turn` lets only
-    one inventory be made at a time.
+    one inventory be made at a time. `denoises_on_gpu` is the machine's setting `denoise_on_gpu`.
     """
 
     url: Callable[[], str]
@@ -91,6 +91,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     workspaces: Workspaces | None = None
     blender_for_keys: Callable[[str, tuple[int, int]], Awaitable[Sequence[str]]] | None = None
     runs_scripts: Callable[[], bool] = lambda: False
+    denoises_on_gpu: Callable[[], bool] = lambda: False
     inventory_turn: asyncio.Lock = msgspec.field(default_factory=asyncio.Lock)
 
     async def awaited_jobs(self, ids: Sequence[str]) -> list[AwaitedJob]:

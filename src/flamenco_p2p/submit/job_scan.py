@@ -14,7 +14,11 @@ from msgspec import structs
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.notices import warnings
 from flamenco_p2p.rules.frames.overrides import input_paths, shown_names
-from flamenco_p2p.rules.jobs.scene_warnings import is_solved
+from flamenco_p2p.rules.jobs.scene_warnings import (
+    GPU_DENOISING_KIND,
+    GPU_DENOISING_OVERRIDE,
+    is_solved,
+)
 from flamenco_p2p.submit.blend.paths import absolute
 from flamenco_p2p.submit.blend.scan_messages import NeededFile, ScanResult
 from flamenco_p2p.submit.blend.searches import new_files
@@ -73,6 +77,12 @@ async def scan_for_job(job: Mapping[str, Any], run: Scan, early: ScanResult | No
     if lacks_unseen(scan.problems) and (names := shown_names(overrides)):
         scan = await _once_for_set(job, partial(run, shown=names), None)
     return structs.replace(scan, files=[*scan.files], problems=unsolved_problems(scan, overrides))
+
+
+def accepted_overrides(scan: ScanResult, *, denoises_on_gpu: bool) -> dict[str, bool]:
+    """Return the overrides for the offers of a scan that this machine always accepts."""
+    is_offered = any(one.kind == GPU_DENOISING_KIND for one in scan.problems)
+    return {GPU_DENOISING_OVERRIDE: True} if is_offered and denoises_on_gpu else {}
 
 
 def lacks_unseen(found: Iterable[Problem]) -> bool:

@@ -29,7 +29,12 @@ from flamenco_p2p.submit.blend.scan_messages import ScanResult
 from flamenco_p2p.submit.blend.searches import read_names
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.file_upload import Progress
-from flamenco_p2p.submit.job_scan import keep_for_set, lacks_unseen, unsolved_problems
+from flamenco_p2p.submit.job_scan import (
+    accepted_overrides,
+    keep_for_set,
+    lacks_unseen,
+    unsolved_problems,
+)
 from flamenco_p2p.submit.job_settings import is_path_of_other_system
 from flamenco_p2p.submit.profile_files import (
     brings_addons,
@@ -83,13 +88,14 @@ async def preflight(request: wire.PreflightWanted, context: SubmissionContext) -
                     warnings.NO_ROOM, used_by="", why=error.problem, remedy=error.remedy
                 )
             )
+    accepted = accepted_overrides(scan, denoises_on_gpu=context.denoises_on_gpu())
     return wire.Preflight(
         way=choice.mode,
         why=choice.reason,
         saved_by=f"{saved_by[0]}.{saved_by[1]}",
         files=len(scan.files),
         size_bytes=scan.size_bytes,
-        problems=tuple(unsolved_problems(scan, request.overridden)),
+        problems=tuple(unsolved_problems(scan, [*request.overridden, *accepted])),
         libraries=scan.libraries,
         reads=reads,
     )

@@ -54,12 +54,14 @@ from flamenco_p2p.submit.context import (
 from flamenco_p2p.submit.file_upload import BlendChanged, Progress
 from flamenco_p2p.submit.following import FINAL_STATES
 from flamenco_p2p.submit.job_scan import (
+    accepted_overrides,
     is_combination,
     is_unchanged,
     overridden_paths,
     overrides_of,
     refuse_missing_overrides,
     scan_for_job,
+    unsolved_problems,
 )
 from flamenco_p2p.submit.kept_frames import KeptFrameFiles, is_check_wanted
 from flamenco_p2p.submit.keys.stored_keys import StoredKeys, save_keys
@@ -405,6 +407,9 @@ class SubmissionRun:
             # This comes before the other problems, as the artist must not be offered to submit
             # a job whose every frame would fail.
             refuse_missing_overrides(scan.problems)
+        if accepted := accepted_overrides(scan, denoises_on_gpu=self._context.denoises_on_gpu()):
+            job["overrides"] = overrides_of(job) | accepted
+            scan.problems = unsolved_problems(scan, accepted)
         self._scan_result = scan
         if wait_for_whole_jobs(job, scan.other_frames, is_shared=shared is not None):
             scan.problems.append(problems.problem(warnings.AWAITS_ALL))

@@ -108,6 +108,7 @@ class MachineSettings(Struct, frozen=True, kw_only=True):
     """A machine's name, and the share of its disk for the files of jobs.
 
     `cards`: the names of its graphics cards. `unused_cards`: those that are kept out of the farm.
+    `denoise_on_gpu`: the jobs that it submits accept that offer unasked.
     """
 
     name: str
@@ -115,6 +116,7 @@ class MachineSettings(Struct, frozen=True, kw_only=True):
     disk_limit_bytes: int
     cards: tuple[str, ...] = ()
     unused_cards: tuple[str, ...] = ()
+    denoise_on_gpu: bool = False
 
 
 class MachineSettingsChange(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -123,6 +125,7 @@ class MachineSettingsChange(Struct, frozen=True, kw_only=True, forbid_unknown_fi
     name: str | UnsetType = UNSET
     disk_percent: int | UnsetType = UNSET
     unused_cards: tuple[str, ...] | UnsetType = UNSET
+    denoise_on_gpu: bool | UnsetType = UNSET
 
 
 class ProblemReport(Struct, frozen=True, kw_only=True):

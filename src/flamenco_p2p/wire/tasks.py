@@ -220,8 +220,8 @@ class AssignedTask(Struct, frozen=True, kw_only=True):
     task. `checkout`: the list of the job's files, if the farm copies them; then the worker replaces
     {checkout} and {outputs}. `is_own`: false if the job belongs to somebody else than the person at
     the worker's machine. `batch`: tasks to render together with this one, if the worker has asked.
-    `compared_frames`: the worker only compares the last one with and without the override
-    `compared_setting`; it gets this only after it has reported that phase in a `preparation`.
+    `compared_frames`: the worker only compares the last one with and without Persistent Data; it
+    gets this only after it has reported a `preparation`.
     """
 
     uuid: str
@@ -245,7 +245,6 @@ class AssignedTask(Struct, frozen=True, kw_only=True):
     is_own: bool | UnsetType = UNSET
     batch: list[BatchTask] | UnsetType = UNSET
     compared_frames: list[int] | UnsetType = UNSET
-    compared_setting: str | UnsetType = UNSET
     holds: HoldOrder | UnsetType = UNSET
     raw_passes: farm_jobs.PassOrder | UnsetType = UNSET
     kept_scene: SceneOrder | UnsetType = UNSET
@@ -363,7 +362,6 @@ def render_assigned_task(
         stale_outputs=assignment.outputs_stale or UNSET,
         from_scratch=assignment.from_scratch or UNSET,
         compared_frames=list(assignment.compared_frames or ()) or UNSET,
-        compared_setting=assignment.compared_setting or UNSET,
         checkout=UNSET if manifest is None else ContentName(sha=manifest.sha, size=manifest.size),
         is_own=UNSET if is_own else False,
         batch=batch or UNSET,

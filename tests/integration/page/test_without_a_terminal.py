@@ -155,10 +155,12 @@ def test_another_machine_is_renamed_and_gets_a_lower_disk_limit(page, tmp_path):
         enter("Disk limit", "5")
         expect(page.get_by_text("keeps at most")).to_be_visible()
         assert own_route(ben, "node/files")["quota_bytes"] == pytest.approx(before / 4)
+        settings.get_by_label("Always denoise on GPU").check()
+        expect(page.get_by_text("denoise on the graphics card")).to_be_visible()
         assert serious_violations(page) == []
         page.goto("about:blank")
     saved = tomllib.loads((tmp_path / "ben" / "flamenco-p2p.toml").read_text("utf-8"))
-    assert saved == {"name": name, "disk_percent": 5}
+    assert saved == {"name": name, "disk_percent": 5, "denoise_on_gpu": True}
 
 
 def test_an_update_is_undone_from_the_list_of_machines(page, tmp_path, monkeypatch):

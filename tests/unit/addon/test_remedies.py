@@ -11,8 +11,8 @@ from blender_addon.core.answers import Job, Notice, read_job
 from blender_addon.core.formatting import ended_text
 from blender_addon.core.remedies import (
     earlier_versions,
-    job_to_speed_up,
     main_job,
+    newest_job,
     remedy_for,
     replaced_tests,
     superseded_job,
@@ -88,14 +88,10 @@ def test_only_the_same_animation_replaces_a_waiting_test() -> None:
         assert replaced_tests([test], replace(again, **other)) == []
 
 
-def test_only_the_newest_job_of_a_scene_offers_persistent_data() -> None:
-    plain = replace(job(), settings={"blendfile": "/shot.blend"}, metadata={"project": "film"})
-    faster, other = (
-        replace(plain, speed_ups={"render.use_persistent_data": 3.0}),
-        replace(plain, settings={"blendfile": "/ad.blend"}),
-    )
-    assert job_to_speed_up([other, faster, plain], "/film/shot.blend", "Scene") is faster
-    assert job_to_speed_up([plain, faster], "/film/shot.blend", "Scene") is None
+def test_only_the_newest_job_of_a_scene_is_made_faster() -> None:
+    old = replace(job(), settings={"blendfile": "/shot.blend"}, metadata={"project": "film"})
+    new, other = replace(old, speed_up=3.0), replace(old, settings={"blendfile": "/ad.blend"})
+    assert newest_job([other, new, old], "/film/shot.blend", "Scene") is new
 
 
 def of_file(name: str, status: str = "completed", **summary: Any) -> Job:

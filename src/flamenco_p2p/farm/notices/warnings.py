@@ -11,7 +11,7 @@ from flamenco_p2p.farm.notices.table import row
 
 class Weight(IntEnum):
     INFORMS = 0
-    LASTS = 1  # frames may be wrong, so the job keeps the warning
+    LASTS = 1  # frames may be wrong or slow, so the job keeps the warning
     BLOCKS = 2  # and the job is only submitted if people insist
 
 
@@ -161,6 +161,11 @@ OPTIX_DENOISER = _informs("denoiser", "optix-denoiser", "The OptiX denoiser need
     "NVIDIA can run.",
     "OpenImageDenoise needs no such card. Choose it in Render Properties > Sampling > Render > "
     "Denoise, or submit with `--override cycles.denoiser=OPENIMAGEDENOISE`.")
+PROCESSOR_DENOISES = _lasts("gpu-denoising", "processor-denoises", "Denoising on the GPU is faster",
+    "The scene “{scene}” renders on a graphics card, which then waits while the processor "
+    "denoises. The card denoises much faster, with very slightly different pixels.",
+    "Press “Denoise on GPU”, or submit with `--override cycles.denoising_use_gpu=true`. For all "
+    "jobs, tick “Always denoise on GPU” on this machine's page.")
 UNBAKED = _lasts("unbaked", "unbaked", "A simulation is not baked",
     "A simulation of the {used_by} is not baked: each machine evaluates all earlier frames, "
     "but the result may not be what the viewport shows. It may stand still, or be missing.", _BAKE)

@@ -40,7 +40,7 @@ from .progress import print_progress
 from .render_calls import skips_existing
 from .set_timer import timing_set
 from .shared_files import FileStates, files_on_disk, opened_files
-from .timing import timing_cycles, timing_denoising
+from .timing import timing_cycles
 
 if TYPE_CHECKING:
     from ..holds.held_frames import HeldFrames
@@ -125,9 +125,8 @@ class RenderSession:
         timing = timing_cycles(scene, self.costs, is_reported=is_timed)
         holds = await self._holds_for(scene, sequence, request["holds"])
         await self._follow_scene_order(scene, sequence, request["kept_scene"])
-        denoising = timing_denoising(scene, is_wanted=is_timed)
         kept_scenes = sequence.kept_scenes
-        with batch or nullcontext(), timing, denoising, reporting_sequence_gaps(scene):
+        with batch or nullcontext(), timing, reporting_sequence_gaps(scene):
             rendered = await self._render_frames(scene, sequence, request, batch, holds)
         self.is_steady = sequence.kept_scenes == kept_scenes
         return rendered

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from typing import Any, NamedTuple
+from typing import Any
 
 import bpy
 
@@ -14,16 +14,6 @@ from ..costs import Costs
 from ..handlers import handling
 from ..protocol import lines
 from .earlier_frames import goes_on_from_frame_to_frame
-
-# Cycles reports one of these steps before it finishes a view layer.
-_LAST_STEPS = ("Sample", "Rendered", "Denoising")
-
-
-class _Step(NamedTuple):
-    """A step is a part of a render that Cycles names in its progress."""
-
-    name: str
-    began_s: float
 
 
 @contextmanager
@@ -57,38 +47,6 @@ def timing_cycles(scene: Any, costs: Costs, *, is_reported: bool) -> Iterator[No
 
     if is_reported:
         print_lines(f"{lines.PREPARING}each frame anew")
-    handlers = bpy.app.handlers
-    with handling(handlers.render_pre, begin), handling(handlers.render_stats, on_statistics):
-        yield
-
-
-@contextmanager
-def timing_denoising(scene: Any, *, is_wanted: bool) -> Iterator[None]:
-    """Time how long the processor denoises in this context, if a graphics card could do that.
-
-    Cycles reports that only together with the last samples, unless it renders in tiles.
-    """
-    cycles = scene.cycles if is_wanted and scene.render.engine == "CYCLES" else None
-    if getattr(cycles, "denoising_use_gpu", True) or scene.cycles.device != "GPU":
-        yield
-        return
-    steps: list[_Step] = []  # the last three; the list is empty if the frame is not timed
-
-    def begin(*_: Any) -> None:
-        is_used = scene.cycles.use_denoising and scene.cycles.denoiser == "OPENIMAGEDENOISE"
-        preferences = bpy.context.preferences.addons["cycles"].preferences
-        card_could_denoise = (
-            is_used and not scene.cycles.denoising_use_gpu and preferences.has_oidn_gpu_devices()
-        )
-        steps[:] = [_Step("", time.perf_counter())] if card_could_denoise else []
-
-    def on_statistics(text: str | None, *_: Any) -> None:
-        step = str(text).rpartition("|")[2].strip()
-        if steps and step != steps[-1].name:
-            steps[:] = [*steps[-2:], _Step(step, time.perf_counter())]
-            if step.startswith("Finish") and steps[-2].name.startswith(_LAST_STEPS):
-                print_lines(f"{lines.DENOISED}{steps[-1].began_s - steps[0].began_s:.3f} s")
-
     handlers = bpy.app.handlers
     with handling(handlers.render_pre, begin), handling(handlers.render_stats, on_statistics):
         yield

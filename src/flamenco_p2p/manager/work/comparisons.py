@@ -1,4 +1,4 @@
-"""Lets a worker compare a frame with and without a faster setting; see `rules/jobs/speed_ups`.
+"""Lets a worker compare a frame with and without Persistent Data; see `rules/jobs/speed_ups`.
 
 A comparison borrows the commands of a task, but is no attempt at it: it has no lease, no log and no
 results, and the farm's data never learns of it. A manager that takes over begins anew.
@@ -46,11 +46,10 @@ _PATIENCE_S: Final = 300.0
 
 @dataclass
 class _Measured:
-    """What is known about one faster setting in one scene, to decide whether to compare a frame.
+    """What is known about one scene, to decide whether to compare a frame.
 
-    `job` is the scene's latest job. `workers` have measured the phase of rendering that the setting
-    shortens. `settled` are the places in the job, as fractions of its length, that need no further
-    comparison.
+    `job` is the scene's latest job. `workers` have measured how long preparing it takes. `settled`
+    are the places in the job, as fractions of its length, that need no further comparison.
 
     `was_idle` says that an idle machine has begun a comparison; if that must give way to work, a
     busy machine may still compare. `is_automatic` says that the farm uses the setting by itself, so
@@ -58,7 +57,6 @@ class _Measured:
     """
 
     job: Job
-    setting: rules.Setting
     samples: list[Preparation] = field(default_factory=list)
     workers: set[WorkerId] = field(default_factory=set)
     starting_s: float = 0.0
@@ -67,14 +65,14 @@ class _Measured:
     settled: set[float] = field(default_factory=set)
 
     def due_place(self, gain: float | None, *, is_idle: bool) -> float | None:
-        job, setting = self.job, self.setting
+        job = self.job
         if self.is_automatic:
             return None
         if is_idle:
-            is_due = not self.was_idle and rules.is_worth_idle_time(job, setting, self.samples)
+            is_due = not self.was_idle and rules.is_worth_idle_time(job, self.samples)
         else:
-            is_due = rules.is_worth_a_delay(job, setting, self.samples, self.starting_s)
-        places = rules.places(job, setting, gain) if is_due else ()
+            is_due = rules.is_worth_a_delay(job, self.samples, self.starting_s)
+        places = rules.places(job, gain) if is_due else ()
         return next((one for one in places if one not in self.settled), None)
 
 
@@ -138,7 +136,7 @@ class Comparisons(ManagerPart):
         attempt = clock.fresh_attempt_id()
         cost_s = rules.cost_s(measured.samples[-1].frame_s, measured.starting_s)
         until_ms = clock.now_ms() + round(1000 * (_PATIENCE * cost_s + _PATIENCE_S))
-        setting = measured.setting
+        setting = rules.PERSISTENT_DATA
         log.info("%s compares a frame of %s for %s", worker.name, job.spec.name, setting.name)
         self._claims.add_extra(
             Comparison(
@@ -150,7 +148,6 @@ class Comparisons(ManagerPart):
             Assignment.with_copied_files(job, task, attempt, job.spec.device_of_frames),
             overrides={k: v for k, v in job.spec.overrides.items() if k != setting.override},
             compared_frames=(first, compared),
-            compared_setting=setting.override,
         )
 
     def report(self, comparison: Comparison, update: TaskUpdate) -> None:
@@ -171,23 +168,21 @@ class Comparisons(ManagerPart):
         self, worker: WorkerId, job_id: JobId, sample: Preparation, times: TaskTimes | None
     ) -> None:
         job = self._live_state.jobs.get(job_id)
-        if job is None or job.spec.checkout is None:
+        if job is None or job.spec.checkout is None or not sample.preparing_s:
             return
-        for setting in (one for one in rules.SETTINGS.values() if one.phase_s(sample)):
-            measured = self._measured_of(job, setting)
-            measured.samples = [*measured.samples, sample][-_SAMPLES:]
-            measured.workers.add(worker)
-            if times is not None and times.starting:
-                measured.starting_s = times.starting
+        measured = self._measured_of(job)
+        measured.samples = [*measured.samples, sample][-_SAMPLES:]
+        measured.workers.add(worker)
+        if times is not None and times.starting:
+            measured.starting_s = times.starting
 
     def note_kept_scene(self, job_id: JobId) -> None:
         job = self._live_state.jobs.get(job_id)
         if job is not None and job.spec.checkout is not None:
-            self._measured_of(job, rules.PERSISTENT_DATA).is_automatic = True
+            self._measured_of(job).is_automatic = True
 
-    def _measured_of(self, job: Job, setting: rules.Setting) -> _Measured:
-        scene = rules.scene_key(job, setting)
-        measured = self._measured.setdefault(scene, _Measured(job, setting))
+    def _measured_of(self, job: Job) -> _Measured:
+        measured = self._measured.setdefault(rules.scene_key(job), _Measured(job))
         while len(self._measured) > _MOST_SCENES:
             self._forget(next(iter(self._measured.values())).job.id)
         return measured
@@ -215,12 +210,11 @@ class Comparisons(ManagerPart):
             return
         if job_state(job, 0) in _STOPPED:
             self._end_where(lambda one: one.task.job == job.id)
-        for setting in rules.SETTINGS.values():
-            if measured := self._measured.get(scene := rules.scene_key(job, setting)):
-                measured.was_idle &= measured.job.id == job.id
-                measured.job = job
-                if measured.due_place(self._live_state.gains.get(scene), is_idle=True):
-                    self._wake_ups.wake(WORK_AVAILABLE)
+        if measured := self._measured.get(scene := rules.scene_key(job)):
+            measured.was_idle &= measured.job.id == job.id
+            measured.job = job
+            if measured.due_place(self._live_state.gains.get(scene), is_idle=True):
+                self._wake_ups.wake(WORK_AVAILABLE)
 
     def _forget(self, job: JobId) -> None:
         self._measured = {key: one for key, one in self._measured.items() if one.job.id != job}

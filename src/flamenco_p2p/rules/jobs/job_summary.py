@@ -11,6 +11,7 @@ from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import JobGroup, JobState, JobSummary
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.notices import Notice, causes
+from flamenco_p2p.farm.notices.warnings import PROCESSOR_DENOISES
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.errors import needs_new_file, remedy_for
@@ -51,12 +52,13 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
     failure, repair = ("", None) if obstacle is None else obstacle
     if job.error and has_failed:
         failure, repair = end_sentence(first_sentence(error)), repair_of_failure(error, job)
+    offers = sum(one.code == PROCESSOR_DENOISES for one in job.warnings)
     return JobSummary(
         state=job_state(job, machines), done=done, total=total, noun=noun, machines=machines,
         failures=failures, failed_frames=failed if noun == "frame" else 0,
         reason=f"{stop_text(job)} {remedy_for(error)}".strip() if is_stopped else "",
         can_retry=(is_stopped or job.tally.failed > 0) and not is_final,
-        failure=failure, repair=repair, warnings=len(job.spec.warnings),
+        failure=failure, repair=repair, warnings=len(job.spec.warnings) - offers,
         is_test=is_in_test(job),
         needs_attention=obstacle is not None
         or (job.status is JobStatus.FAILED and not job.dismissed),

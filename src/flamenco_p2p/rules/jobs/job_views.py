@@ -37,6 +37,7 @@ from flamenco_p2p.farm.kept_scenes import SceneReport
 from flamenco_p2p.farm.notices import Notice, said, words
 from flamenco_p2p.farm.notices import jobs as codes
 from flamenco_p2p.farm.notices.errors import SCRIPT, SCRIPT_TO_RUN
+from flamenco_p2p.farm.notices.warnings import PROCESSOR_DENOISES
 from flamenco_p2p.farm.stalls import AwaitedTransfers
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.text import count_noun, end_sentence
@@ -52,7 +53,12 @@ from flamenco_p2p.rules.jobs.final_video import JobVideos, is_last_task, is_made
 from flamenco_p2p.rules.jobs.job_summary import stop_text
 from flamenco_p2p.rules.jobs.plain_views import ALMOST_FULL, KINDS, progress_text
 from flamenco_p2p.rules.jobs.repairs import first_sentence
-from flamenco_p2p.rules.jobs.speed_ups import speed_ups
+from flamenco_p2p.rules.jobs.speed_ups import (
+    GPU_DENOISING,
+    PERSISTENT_DATA,
+    Setting,
+    offers_gpu_denoising,
+)
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE
 from flamenco_p2p.rules.jobs.worker_eligibility import PERMANENT_OBSTACLES
 from flamenco_p2p.rules.plan.kept_scenes import kept_scene_notice
@@ -346,17 +352,27 @@ def _prospects(facts: JobFacts) -> Iterator[JobNotice]:
         yield shown(notice, Topic.DEADLINE, Severity.WARNING, action)
     elif due:
         yield shown(said(due.sentence, codes.DEADLINE), Topic.DEADLINE, Severity.INFO)
-    for setting, faster in speed_ups(summary).items():
-        code, severity = codes.SPEED_UP_LATER, Severity.INFO
-        switch: tuple[Action, ...] = ()
-        if not faster.factor:
-            code, severity = codes.OTHER_PIXELS, Severity.WARNING
-            switch = (Action(ActionKind.SWITCH_OFF, "Switch it off", setting.override),)
-        elif not (faster.is_used or facts.job.status in ENDED_STATUSES):
-            code = codes.SPEED_UP
-            switch = (Action(ActionKind.SWITCH_ON, setting.label, setting.override),)
-        notice = said(faster.sentence, code).with_values(setting=setting.name, place=setting.place)
-        yield shown(notice, Topic.SPEED_UP, severity, *switch)
+    yield from _speed_ups(facts)
+
+
+def _speed_ups(facts: JobFacts) -> Iterator[JobNotice]:
+    has_ended = facts.job.status in ENDED_STATUSES
+
+    def offer(setting: Setting, sentence: str, *, is_late: bool) -> JobNotice:
+        notice = said(sentence, codes.SPEED_UP_LATER if is_late else codes.SPEED_UP)
+        notice = notice.with_values(setting=setting.name, place=setting.place)
+        switch = () if is_late else (Action(ActionKind.SWITCH_ON, setting.label, setting.override),)
+        return shown(notice, Topic.SPEED_UP, Severity.INFO, *switch)
+
+    if (faster := facts.summary.speed_up) and faster.factor:
+        yield offer(PERSISTENT_DATA, faster.sentence, is_late=faster.is_used or has_ended)
+    elif faster:
+        notice = said(faster.sentence, codes.OTHER_PIXELS).with_values(setting=PERSISTENT_DATA.name)
+        switch_off = Action(ActionKind.SWITCH_OFF, "Switch it off", PERSISTENT_DATA.override)
+        yield shown(notice, Topic.SPEED_UP, Severity.WARNING, switch_off)
+    if offers_gpu_denoising(facts.job):
+        sentence = "With Denoise on GPU, frames are faster, with very slightly different pixels."
+        yield offer(GPU_DENOISING, sentence, is_late=has_ended)
 
 
 def _delivery(facts: JobFacts) -> Iterator[JobNotice]:
@@ -397,4 +413,6 @@ def _results(facts: JobFacts) -> Iterator[JobNotice]:
     yield from (shown(one, Topic.REMARK, Severity.WARNING) for one in remarks)
     if warnings is None and (count := facts.summary.warnings):
         warnings = [Notice(codes.WARNINGS, {"warnings": count_noun(count, "warning")})]
-    yield from (shown(one, Topic.SUBMISSION, Severity.WARNING) for one in warnings or ())
+    # That the processor denoises is shown as an offer instead.
+    faults = (one for one in warnings or () if one.code != PROCESSOR_DENOISES)
+    yield from (shown(one, Topic.SUBMISSION, Severity.WARNING) for one in faults)

@@ -14,6 +14,8 @@ from flamenco_p2p.in_blender.tables.engines import BUILT_IN_ENGINES
 
 ENGINES: Final = BUILT_IN_ENGINES | {""}  # An empty engine means that Blender chooses it.
 BAKES_FIRST: Final = "bake-then-render"  # This job type bakes simulations in a step of its own.
+GPU_DENOISING_KIND: Final = "gpu-denoising"
+GPU_DENOISING_OVERRIDE: Final = "cycles.denoising_use_gpu"
 
 _SOLVED_BY: Final = {
     "camera": {"camera", "scene.camera"},
@@ -24,6 +26,14 @@ _SOLVED_BY: Final = {
         "scene.cycles.denoiser",
         "cycles.use_denoising",
         "scene.cycles.use_denoising",
+    },
+    GPU_DENOISING_KIND: {
+        "engine",
+        *(
+            f"{owner}.{name}"
+            for owner in ("cycles", "scene.cycles")
+            for name in ("denoising_use_gpu", "use_denoising", "denoiser", "device")
+        ),
     },
 }
 
@@ -40,6 +50,7 @@ class SceneFacts(NamedTuple):
     is_reversed: bool = False  # True if the frame range ends before it begins.
     has_empty_region: bool = False
     has_optix_denoiser: bool = False
+    processor_denoises: bool = False  # True if a graphics card renders, and could denoise, too.
     unbaked: int = 0
     has_unbaked_bodies: bool = False
     in_order_because: str = ""
@@ -56,6 +67,7 @@ def scene_warnings(facts: SceneFacts) -> Iterator[Notice]:
         (not facts.has_camera, Notice(camera, {"camera": next(iter(facts.cameras), "")})),
         (not facts.has_layer, Notice(warnings.NO_LAYER)),
         (facts.has_optix_denoiser, Notice(warnings.OPTIX_DENOISER)),
+        (facts.processor_denoises, Notice(warnings.PROCESSOR_DENOISES)),
         (facts.has_unbaked_bodies, Notice(warnings.UNBAKED_BODIES)),
         (facts.unbaked, Notice(unbaked, {"count": facts.unbaked})),
         (facts.in_order_because, Notice(warnings.IN_ORDER, {"why": facts.in_order_because})),

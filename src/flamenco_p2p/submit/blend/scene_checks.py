@@ -39,6 +39,7 @@ _CYCLES_DEVICE_GPU: Final = 1
 _OPENIMAGEDENOISE: Final = 4  # This is a value of Cycles' setting `denoiser`.
 _DENOISERS: Final = {_OPENIMAGEDENOISE: (DENOISER,), OPTIX_DENOISER_NUMBER: (OPTIX_DENOISER,)}
 _DENOISES_BY_DEFAULT: Final = 300  # Since Blender 3.0, Cycles denoises by default.
+_GPU_DENOISING_VERSION: Final = 401
 _CAMERA_OBJECT: Final = 11
 _SCENE_STRIP, _SOUND_STRIP = 2, 4
 _STRIP_SHOWS_EDIT: Final = 1 << 30  # With this flag, a scene strip shows that scene's sequencer.
@@ -62,11 +63,20 @@ def scene_problems(blend: Blend, address: int) -> Iterator[Problem]:
         is_reversed=scene.head[(b"r", b"sfra")] > scene.head[(b"r", b"efra")],
         has_empty_region=is_empty and bool(scene.head[(b"r", b"mode")] & _USE_BORDER),
         has_optix_denoiser=OPTIX_DENOISER in _own_device_need(blend, scene).features,
+        processor_denoises=_leaves_denoising_to_processor(blend, scene),
     )
     for facts in (own, *_view_facts(blend, scene, set())):
         yield from map(problems.problem_of, scene_warnings(facts))
     for path in _earlier_results(blend, scene):
         yield problems.problem(warnings.READS_EARLIER, path, scene.label)
+
+
+def _leaves_denoising_to_processor(blend: Blend, scene: DataBlock) -> bool:
+    """Return whether a graphics card renders a scene, and could denoise it, but is not told to."""
+    need = _own_device_need(blend, scene)
+    if not (need.gpu and DENOISER in need.features and blend.version >= _GPU_DENOISING_VERSION):
+        return False
+    return not _cycles_settings(blend, scene.head).get(b"denoising_use_gpu")
 
 
 def picture(scene: DataBlock) -> Picture | None:

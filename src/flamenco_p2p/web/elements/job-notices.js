@@ -64,7 +64,7 @@ const ACTIONS = {
   'remove-deadline': ['Render it as it is', (all) => Promise.all(all.map(removeDeadline))],
   'render-frames': ['From the job’s own scene, with its present overrides', (all, { value = '' }) => Promise.all(all.map((job) => renderFrames(job, value)))],
   'make-final-video': ['From the finished frames, with the scene’s video settings and sound', makeFinalVideo],
-  'switch-on': ['For the rest of the job. The farm has tried it on a frame', switchTo(true)],
+  'switch-on': ['For the rest of the job', switchTo(true)],
   'switch-off': ['For the rest of the job', switchTo(false)],
 };
 

@@ -68,7 +68,6 @@ REPORT_OPEN_FILE: Final = ("--python-expr", f"print({lines.FILE_IS_OPEN!r}, flus
 Without that line, the time of the file's handlers would count as start-up.
 """
 _EARLIER_FRAME: Final = re.compile(lines.EARLIER_FRAME_BEGINS + r"(-?\d+)")
-_DENOISED: Final = re.compile(lines.DENOISED + r"(\d{1,8}\.\d+) s")
 # Progress also goes to the task's log this often: phases without render samples show nowhere else,
 # and older managers only see progress in the log.
 _LOG_PROGRESS_EVERY_S: Final = 20.0
@@ -476,9 +475,6 @@ class BlenderRun:
 
     def _time_preparation(self, line: str) -> bool:
         """Note when a frame's first sample began; return whether the line says nothing else."""
-        if denoised := _DENOISED.fullmatch(line):
-            self._context.stopwatch.add_denoising(float(denoised[1]))
-            return True
         is_own = line.startswith(lines.PREPARING)
         self._times_preparation |= is_own
         if self._times_preparation and (seconds := first_sample_s(line)) is not None:

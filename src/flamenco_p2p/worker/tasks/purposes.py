@@ -25,7 +25,7 @@ from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S, with_frames
 from flamenco_p2p.rules.frames.image_slices import with_slices
-from flamenco_p2p.rules.jobs.speed_ups import PERSISTENT_DATA, SETTINGS
+from flamenco_p2p.rules.jobs.speed_ups import PERSISTENT_DATA
 from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import delete_file
@@ -279,7 +279,6 @@ class Comparison(Purpose, CommandContext):
         CommandContext.__init__(self, run.setup, TaskStopwatch())
         self.measured = lambda _: None  # A comparison's frames must not count in the job's times.
         self._frames = before, frame
-        self._setting = SETTINGS.get(run.task.compared_setting, PERSISTENT_DATA)
         self._frames_s: list[float] = []
 
     async def execute(self) -> None:
@@ -314,11 +313,11 @@ class Comparison(Purpose, CommandContext):
                     return "Nothing was compared: Blender did not render each frame once.", None
                 is_assisted = self.resident_blender.card_assists
                 on_card = is_assisted or uses_card(self.programs, self.device_need)
-                if self._setting.keeps_pixels and not (
+                if not (
                     usual <= faster
                     and await look_the_same(pairs, self.programs, is_exact=not on_card)
                 ):
-                    return f"Frame {frame} has other pixels with {self._setting.name}.", 0.0
+                    return f"Frame {frame} has other pixels with {PERSISTENT_DATA.name}.", 0.0
             except (CommandFailed, OSError) as error:
                 return f"Nothing was compared. {error}", None
             finally:
@@ -327,8 +326,7 @@ class Comparison(Purpose, CommandContext):
         # shorter one is taken, so as not to overstate the gain.
         between_s = max(_BETWEEN_FRAMES_S, self.stopwatch.between_frames_s)
         usual_s, kept_s = min(self._frames_s[:2]) + between_s, self._frames_s[2] + between_s
-        same = "is the same, and " * self._setting.keeps_pixels
-        sentence = f"Frame {frame} {same}takes {kept_s:.2f} s instead of {usual_s:.2f}."
+        sentence = f"Frame {frame} is the same, and takes {kept_s:.2f} s instead of {usual_s:.2f}."
         return sentence, usual_s / kept_s
 
     async def _render(self, commands: Sequence[Command], frames: str, *, is_on: bool) -> set[Path]:
@@ -344,7 +342,7 @@ class Comparison(Purpose, CommandContext):
             raise CommandFailed("The task has no list of frames.")
         args[places[0]] = frames
         usual = {"name": "blender-render", "parameters": commands[0].parameters | {"args": args}}
-        (command,) = apply_overrides([usual], {self._setting.override: True} if is_on else {})
+        (command,) = apply_overrides([usual], {PERSISTENT_DATA.override: True} if is_on else {})
         # Empty the output folder first, as earlier tasks may have left files in it.
         await asyncio.to_thread(_delete_files, self.folders.outputs)
         await run_command("blender-render", command["parameters"], self)

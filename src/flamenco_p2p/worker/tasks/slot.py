@@ -88,7 +88,6 @@ class TaskStopwatch:
         self.last_frame_s = self.between_frames_s = self._frame_ended_s = 0.0
         self.preparation: Preparation | None = None
         self._first_sample_s: float | None = None
-        self._denoising_s = 0.0
         self._assigned_s = steady_s() if is_assigned else math.inf
         self._seconds: defaultdict[str, float] = defaultdict(float)
         self._opening: tuple[Phase, float] | None = None
@@ -133,10 +132,6 @@ class TaskStopwatch:
         if self._first_sample_s is None:
             self._first_sample_s = after_s
 
-    def add_denoising(self, seconds: float) -> None:
-        """Note how long the processor has denoised a view layer of the present frame."""
-        self._denoising_s += seconds
-
     def add_frame(self, rendering_s: float, saving_s: float) -> None:
         """Add a frame that Blender has just saved."""
         frame_began_s = steady_s() - rendering_s - saving_s
@@ -148,10 +143,9 @@ class TaskStopwatch:
         self.between_frames_s = frame_began_s - max(opened_s, self._frame_ended_s)
         self._frame_ended_s = frame_began_s + self.last_frame_s
         preparing_s, self._first_sample_s = self._first_sample_s, None
-        denoising_s, self._denoising_s = self._denoising_s, 0.0
-        if (preparing_s is not None or denoising_s) and not in_frame_s:
+        if preparing_s is not None and not in_frame_s:
             self.preparation = Preparation(
-                preparing_s=preparing_s or 0.0, frame_s=self.last_frame_s, denoising_s=denoising_s,
+                preparing_s=preparing_s, frame_s=self.last_frame_s,
                 is_first=self._opening is not None,
             )  # fmt: skip
         if self._opening is not None:

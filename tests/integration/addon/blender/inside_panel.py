@@ -8,7 +8,7 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 import bpy
-from artist import Layout, module, panel, refused, saved_scene, submit, until
+from artist import Layout, choose, module, panel, refused, saved_scene, submit, until
 
 
 def words_in(*texts):
@@ -108,6 +108,20 @@ def test_the_panel_has_45_words_and_10_controls_at_most_while_a_set_renders():
     finally:
         for job in current.watch.view.jobs[0].members:
             current.client.delete_job(job.id)
+
+
+def test_denoising_on_the_card_is_offered_before_the_submission():
+    scene = bpy.context.scene
+    if not hasattr(scene.cycles, "denoising_use_gpu"):  # Blender is older than 4.1
+        return
+    scene.render.engine, scene.cycles.device, scene.cycles.use_denoising = "CYCLES", "GPU", True
+    saved_scene()
+    choose("simple-blender-render")
+    report = module("saved_file").saved_file
+    until(lambda: report.update() and report.problems)
+    bpy.ops.flamenco_p2p.use_persistent_data(**panel().button("Denoise on GPU"))
+    assert scene.cycles.denoising_use_gpu
+    assert "Denoise on GPU" not in panel().texts
 
 
 def test_a_missing_texture_is_told_once_with_its_buttons():

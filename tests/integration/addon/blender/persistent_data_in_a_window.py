@@ -36,7 +36,7 @@ def steps():
     place.spaces.active.context = "OUTPUT"
     yield lambda: True
     click(bpy.ops.flamenco_p2p.submit_job, test=True)
-    yield lambda: any(job.speed_ups for job in session().watch.view.jobs)
+    yield lambda: any(job.speed_up for job in session().watch.view.jobs)
     click(bpy.ops.flamenco_p2p.open_panel)  # the panel itself is below the window's edge
     yield lambda: drawn
     window.event_simulate("ESC", "PRESS")

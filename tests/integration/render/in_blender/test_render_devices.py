@@ -285,7 +285,6 @@ async def test_a_failure_with_a_known_cause_is_not_blamed_on_the_card(machine: M
     assert machine.tried() == ["OPTIX"]
 
 
-DENOISED = "import bpy; cycles = bpy.context.scene.cycles; cycles.use_denoising = True"
 DENOISER = """
 def render(engine, depsgraph):
     if depsgraph.scene.cycles.denoising_use_gpu:
@@ -294,7 +293,6 @@ def render(engine, depsgraph):
         render_on_card(engine, depsgraph)
 
 render_on_card, cycles.engine.render = cycles.engine.render, render
-type(bpy.context.preferences.addons["cycles"].preferences).has_oidn_gpu_devices = lambda _: True
 """
 
 
@@ -323,18 +321,6 @@ async def test_the_processor_denoises_a_file_once_the_cards_memory_was_too_small
     await denoiser.render(2, **on_card)
     assert denoiser.tried() == ["CUDA"] * 3
     assert len(denoiser.context.files) == 2
-
-
-@pytest.mark.each_wheel
-@pytest.mark.parametrize("tile_size", [8, 2048])
-async def test_denoising_by_the_processor_is_timed_beside_a_card(
-    denoiser: Machine, tile_size: int
-) -> None:
-    await denoiser.render(1, f"{DENOISED}; cycles.tile_size = {tile_size}")
-    measured = denoiser.context.stopwatch.preparation
-    assert 0 < measured.denoising_s < measured.frame_s
-    await denoiser.render(2, DENOISED.replace("True", "False"))
-    assert not denoiser.context.stopwatch.preparation.denoising_s
 
 
 @pytest.mark.parametrize("change", [USES_OSL, "bpy.context.scene.camera.data.type = 'CUSTOM'"])

@@ -14,7 +14,7 @@ from flamenco_p2p.farm.ids import JobId, WorkerId, format_id
 from flamenco_p2p.farm.job_reports import Preparation, SpeedUp
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.rules.jobs.speed_ups import GPU_DENOISING, PERSISTENT_DATA
+from flamenco_p2p.rules.jobs.speed_ups import PERSISTENT_DATA
 from flamenco_p2p.wire.cluster.peer_protocol import decode_ephemeral_state
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
@@ -167,16 +167,3 @@ async def test_three_more_frames_are_compared_once_the_offer_is_taken(
         await report(farm, anna, given, task_status=TaskStatus.QUEUED, gain=gain)
     assert await next_comparison(farm, anna, None) is None
     assert (await offer(farm, job)).factor == factor
-
-
-async def test_long_denoising_is_tried_on_the_card_and_offered_in_a_field_of_its_own(
-    farm: SmallFarm, anna: WorkerId
-) -> None:
-    job = await job_of(farm, 100)
-    denoised = Preparation(preparing_s=1, denoising_s=5, frame_s=10)
-    given = await next_comparison(farm, anna, denoised)
-    assert given.compared_setting == GPU_DENOISING.override
-    await report(farm, anna, given, task_status=TaskStatus.QUEUED, gain=1.9)
-    assert await next_comparison(farm, anna, denoised) is None
-    [(_, summary)] = farm.manager.live_state.with_summaries([await farm.shown(job)])
-    assert (summary.gpu_denoising.factor, summary.speed_up) == (1.9, None)

@@ -18,6 +18,7 @@ from flamenco_p2p.rules.released_sentences import read_warning
         ({"engine": "LUX", "is_before_eevee": True}, warnings.FORMER_ENGINE),
         ({"is_reversed": True}, warnings.REVERSED_RANGE),
         ({"has_empty_region": True}, warnings.EMPTY_REGION),
+        ({"processor_denoises": True}, warnings.PROCESSOR_DENOISES),
         ({"unbaked": 1}, warnings.UNBAKED),
         ({"unbaked": 2}, warnings.SEVERAL_UNBAKED),
         ({"has_unbaked_bodies": True}, warnings.UNBAKED_BODIES),
