@@ -8,6 +8,9 @@ import subprocess
 from functools import cache
 from importlib import metadata
 
+MAIN_SERIES = "5.2"
+"""Most people have this Blender. The other series run only the tests of what differs."""
+
 
 def numbers(version: str) -> tuple[int, ...]:
     """Return a version such as "5.2" in a form that can be compared."""

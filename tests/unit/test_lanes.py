@@ -63,7 +63,10 @@ def test_each_file_of_tests_has_a_lane():
         ("integration/addon/test_it.py", "in_quick", "linux", "quick"),
         ("integration/addon/test_it.py", "in_quick blender", "linux", "addon"),
         ("integration/render/test_it.py", "on_windows", "win32", "quick"),
-        ("integration/render/test_it.py", "each_wheel", "linux", "render wheel blenders"),
+        ("integration/render/test_it.py", "each_wheel", "linux", "wheel other_wheels blenders"),
+        ("integration/render/test_it.py", "main_blender", "linux", "wheel blenders"),
+        ("integration/addon/test_it.py", "main_blender in_quick", "linux", "quick wheel blenders"),
+        ("integration/farm/test_it.py", "bpy", "linux", "farm wheel blenders"),
         ("integration/render/test_it.py", "each_wheel blender", "linux", "render"),
         ("integration/render/test_it.py", "real_program", "linux", "render"),
         ("integration/render/test_it.py", "real_blender", "linux", "render program blenders"),
@@ -71,6 +74,22 @@ def test_each_file_of_tests_has_a_lane():
 )
 def test_folder_and_marks_decide_the_lanes(file, marks, platform, lanes):
     assert table.lanes_of(PurePath(file), {*marks.split()}, platform) == {*lanes.split()}
+
+
+@pytest.mark.parametrize(
+    ("marks", "lanes"),
+    [
+        ("", "render"),
+        ("old_of_both", ""),
+        ("old_of_both each_wheel", "render"),
+        ("real_program", "program blenders"),
+        ("real_program each_wheel", "render program blenders"),
+    ],
+)
+def test_the_old_blender_leaves_out_only_what_the_main_one_runs(marks, lanes):
+    marks = {"main_blender", "blender", *marks.split()}
+    file = PurePath("integration/render/test_it.py")
+    assert table.lanes_of(file, marks, "linux") == {*lanes.split()}
 
 
 def test_unit_tests_start_no_blender():

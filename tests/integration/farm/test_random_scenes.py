@@ -8,19 +8,22 @@ from __future__ import annotations
 import pytest
 
 from tests.integration.farm.running import run_module
-from tests.support.versions import embedded_version
 
 pytestmark = [
-    pytest.mark.each_wheel,
+    pytest.mark.main_blender,
     pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes"),
 ]
 
-SEEDS = {"3.4": (1, 3), "5": (2, 13, 47, 74, 40 if embedded_version() < (5, 3) else 12)}
-"""Scene 13 is linked from another file. Blender 5.3 crashes by itself in scene 40."""
 
-
-@pytest.mark.parametrize("blender", [pytest.param("3.4", marks=pytest.mark.blender), "5"])
-def test_random_scenes_come_out_as_from_blender_alone(blender: str) -> None:
-    seeds = map(str, SEEDS[blender])
-    output = run_module("tests.trials.random_scenes", "--blender", blender, "--seed", *seeds)
-    assert f"{len(SEEDS[blender])} equal" in output
+@pytest.mark.parametrize(
+    ("blender", "seeds"),
+    [
+        pytest.param("3.4", "1 3", marks=pytest.mark.blender),
+        pytest.param("5", "13", marks=pytest.mark.each_wheel),  # it is linked from another file
+        ("5", "2 40 47 74"),  # Blender 5.3 crashes by itself in scene 40
+    ],
+)
+def test_random_scenes_come_out_as_from_blender_alone(blender: str, seeds: str) -> None:
+    numbers = seeds.split()
+    output = run_module("tests.trials.random_scenes", "--blender", blender, "--seed", *numbers)
+    assert f"{len(numbers)} equal" in output

@@ -11,7 +11,7 @@ from flamenco_p2p.submit.blend.dependencies import DependencyTracer
 from flamenco_p2p.submit.context import wait_for_whole_jobs
 from tests.support.projects.blenders import BOTH, make
 
-pytestmark = pytest.mark.each_wheel
+pytestmark = pytest.mark.main_blender
 
 SAME = {"same strip", "same later", "same trimmed", "same node", "same texture"}
 OTHERS = {

@@ -295,7 +295,7 @@ open(sys.argv[-1], "w").write(" ".join(sorted(map(os.path.basename, found))))
     assert remarks(farm) == []
 
 
-@pytest.mark.each_wheel
+@pytest.mark.main_blender
 @pytest.mark.parametrize(
     ("path", "way"), [*((one, "peer") for one in PATHS_OF_NODES), ("format", "shared")]
 )

@@ -17,7 +17,7 @@ from tests.support.on_disk import files_below
 from tests.support.projects.blenders import BOTH, make, run_script
 
 pytestmark = [
-    pytest.mark.each_wheel,
+    pytest.mark.main_blender,
     pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes"),
 ]
 

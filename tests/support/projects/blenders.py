@@ -19,7 +19,12 @@ from tests.support.forked_blender import OPTIONS, python_with_bpy
 HERE: Final = Path(__file__).parent
 OLD: Final = pytest.param("installed", marks=pytest.mark.blender)
 NEW: Final = "embedded"
-BOTH: Final = [OLD, NEW]
+BOTH: Final = [pytest.param("installed", marks=[pytest.mark.blender, pytest.mark.old_of_both]), NEW]
+
+
+def on_each_wheel(*values: object) -> list[object]:
+    """Return parameters that run with each version of Blender, unlike the test's other ones."""
+    return [pytest.param(one, marks=pytest.mark.each_wheel) for one in values]
 
 
 def make(blender: str | BlenderProgram, folder: Path, *scripts: str) -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.versions import MAIN_SERIES, numbers
 from tests.tools.lanes import table
 
 TESTS = Path(__file__).parents[2]
@@ -40,17 +41,16 @@ def _files_and_folders(lanes: frozenset[str]) -> set[Path]:
     found: set[Path] = set()
     for file in TESTS.rglob("test_*.py"):
         text = file.read_text("utf-8")
-        named = [{mark} for mark in marks if f"mark.{mark}" in text]
-        # The mark `blender` may come with a fixture, so the file does not tell.
-        possible = (set(), *named, *(one | {"blender"} for one in named))
-        relative = file.relative_to(TESTS)
-        if any(lanes & table.lanes_of(relative, one, sys.platform) for one in possible):
+        unmarked = table.lanes_of(file.relative_to(TESTS), set(), sys.platform)
+        if lanes & unmarked or any(f"mark.{mark}" in text for mark in marks):
             found.update((file, *file.parents))
     return found
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     marks = {mark.name for mark in item.iter_markers()}
+    if any(numbers(*one.args) > numbers(MAIN_SERIES) for one in item.iter_markers("bpy")):
+        marks.add("each_wheel")  # the main wheel cannot run it
     for lane in table.lanes_of(item.path.relative_to(TESTS), marks, sys.platform):
         item.add_marker(lane)
 

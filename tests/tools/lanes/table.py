@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Set
 from pathlib import PurePath
 
@@ -36,14 +37,15 @@ FOR_WINDOWS = {
     "osslsigncode": "osslsigncode", **_OWN_NETWORK,
 }  # fmt: skip
 
-LANES = (*PACKAGES, "blenders", "wheel", "program", "windows")
-"""Each is also a mark. `blenders` has the parts `wheel` and `program`."""
+LANES = (*PACKAGES, "blenders", "wheel", "other_wheels", "program", "windows")
+"""Each is also a mark. `blenders` has the parts `wheel` (5.2), `other_wheels` and `program`."""
 
 JOINING_MARKS = {
-    "quick": ("in_quick", "on_windows"),
-    "wheel": ("each_wheel", "bpy"),
+    "quick": ("on_windows" if sys.platform == "win32" else "in_quick",),
+    "wheel": ("main_blender", "each_wheel", "bpy"),
+    "other_wheels": ("main_blender", "each_wheel", "bpy"),
     "program": ("real_program", "real_blender"),
-    "blenders": ("each_wheel", "bpy", "real_program", "real_blender"),
+    "blenders": ("main_blender", "each_wheel", "bpy", "real_program", "real_blender"),
 }
 """The marks that can put a test into a lane, wherever its file is."""
 
@@ -59,11 +61,20 @@ def lanes_of(file: PurePath, marks: Set[str], platform: str) -> set[str]:
     needs_installed = bool(marks & {"blender", "real_blender"})
     if platform == "win32":  # only the tests that are known to pass there
         return {"quick"} if "on_windows" in marks and not needs_installed else set()
-    # The quick lane installs no Blender, so of a test's parameters it takes only the embedded one.
-    is_quick = "in_quick" in marks and not needs_installed
-    lanes = {"quick" if is_quick else lane_of_folder(file)}
-    if "bpy" in marks or ("each_wheel" in marks and not needs_installed):
-        lanes |= {"wheel", "blenders"}
-    if "real_blender" in marks or {"real_program", "blender"} <= marks:
-        lanes |= {"program", "blenders"}
+    if needs_installed:
+        return _lanes_with_installed(file, marks)
+    lanes = {"wheel", "blenders"} if marks & {"main_blender", "each_wheel", "bpy"} else set()
+    if "each_wheel" in marks:
+        lanes.add("other_wheels")
+    if "in_quick" in marks:  # that lane installs no Blender, so it takes only the embedded one
+        lanes.add("quick")
+    elif not marks & {"main_blender", "each_wheel"}:
+        lanes.add(lane_of_folder(file))
     return lanes
+
+
+def _lanes_with_installed(file: PurePath, marks: Set[str]) -> set[str]:
+    lanes = {"program", "blenders"} if marks & {"real_blender", "real_program"} else set()
+    also_runs_with_5_2 = marks & {"old_of_both", "real_program"}
+    is_repetition = also_runs_with_5_2 and "main_blender" in marks and "each_wheel" not in marks
+    return lanes if is_repetition else {*lanes, lane_of_folder(file)}

@@ -25,12 +25,13 @@ from tests.integration.page.farm import eventually
 from tests.integration.render.worker.held_scenes import FREE_KEYS
 from tests.support.projects.blenders import make, run_script
 
-pytestmark = pytest.mark.real_program
+pytestmark = [pytest.mark.real_program, pytest.mark.main_blender]
 
 LIMIT_S = 600
 SCRIPT = Path(__file__).with_name("in_a_window.py")
 
 
+@pytest.mark.each_wheel
 @pytest.mark.blender
 @pytest.mark.timeout(LIMIT_S + 60)
 def test_one_click_leads_to_frames_and_another_one_repairs_a_failure(tmp_path: Path) -> None:

@@ -34,7 +34,7 @@ from tests.support.projects.blenders import make
 from tests.support.projects.older import save_with_xvid
 from tests.unit.worker.recording_context import RecordingContext
 
-pytestmark = pytest.mark.each_wheel
+pytestmark = pytest.mark.main_blender
 
 BLENDER = ("blender", " ".join(OPTIONS))
 STUDIO_COLOURS = """
@@ -113,6 +113,7 @@ async def test_videos_look_and_sound_like_the_scene(
     assert not context.remarks
 
 
+@pytest.mark.each_wheel
 @pytest.mark.usefixtures("_film")
 async def test_a_video_whose_codec_or_container_does_not_work_gets_another_one(
     program: BlenderProgram, tmp_path: Path
@@ -132,6 +133,7 @@ async def test_a_video_whose_codec_or_container_does_not_work_gets_another_one(
         assert "cannot make videos with the scene's codec" in codec
 
 
+@pytest.mark.each_wheel
 async def test_video_and_full_size_show_the_composite_of_layers_and_of_one_eye(
     program: BlenderProgram, tmp_path: Path
 ) -> None:
@@ -147,6 +149,7 @@ async def test_video_and_full_size_show_the_composite_of_layers_and_of_one_eye(
     assert "Not taken from the scene: OCIO configuration." in answer
 
 
+@pytest.mark.each_wheel
 async def test_videos_have_the_colours_and_tags_of_blenders_own(
     program: BlenderProgram, tmp_path: Path
 ) -> None:
@@ -228,6 +231,7 @@ def samples_of(video: Path) -> array[float]:
     return array("f", subprocess.run(argv, capture_output=True, check=True).stdout)[:43_200]
 
 
+@pytest.mark.each_wheel
 @pytest.mark.real_program
 async def test_the_sound_has_the_samples_of_blenders_own_video(
     program: BlenderProgram, tmp_path: Path
@@ -278,6 +282,7 @@ def test_sound_follows_the_frames_unless_they_have_a_step(
     assert sound_runs(frames) == runs
 
 
+@pytest.mark.each_wheel
 async def test_a_final_video_has_the_chosen_settings_or_else_is_a_good_mp4(
     program: BlenderProgram, tmp_path: Path
 ) -> None:

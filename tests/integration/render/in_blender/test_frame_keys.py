@@ -16,6 +16,7 @@ def _check(program: BlenderProgram, folder: Path, **wanted: object) -> None:
     assert count
 
 
+@pytest.mark.each_wheel
 @pytest.mark.bpy("5.2")
 def test_an_edit_that_shows_changes_the_key(
     forked_embedded: BlenderProgram, tmp_path: Path
@@ -50,6 +51,7 @@ def test_the_other_cases_hold_in_the_newest_blender(
     _check(forked_embedded, tmp_path, group=group)
 
 
+@pytest.mark.each_wheel
 @pytest.mark.bpy("5.2")
 @pytest.mark.parametrize("animated", [False, True])
 def test_no_property_of_a_sample_changes_pixels_unnoticed(

@@ -9,9 +9,10 @@ import pytest
 from flamenco_p2p.worker.programs import BlenderProgram
 from tests.trials.kept_scene.__main__ import try_group, wrongly_kept
 
-pytestmark = pytest.mark.each_wheel
+pytestmark = pytest.mark.main_blender
 
 
+@pytest.mark.each_wheel
 def test_everyday_shots_are_kept_with_equal_pixels(
     forked_embedded: BlenderProgram, tmp_path: Path
 ) -> None:
@@ -20,6 +21,7 @@ def test_everyday_shots_are_kept_with_equal_pixels(
     assert [one for one in results if one["obstacle"] or one["differ"] or not one["moves"]] == []
 
 
+@pytest.mark.each_wheel
 def test_no_shot_is_kept_that_cycles_may_get_wrong(
     forked_embedded: BlenderProgram, tmp_path: Path
 ) -> None:

@@ -14,7 +14,7 @@ from flamenco_p2p.rules.changes.inventories import Inventory
 from flamenco_p2p.submit.blend.inventory import read_inventory
 from tests.support.projects.blenders import run_script
 
-pytestmark = pytest.mark.bpy("5.0")
+pytestmark = [pytest.mark.bpy("5.0"), pytest.mark.each_wheel]
 
 FRAMES = [*range(1, 21)]
 FIXED = [*range(6, 15)]  # by `fix()`

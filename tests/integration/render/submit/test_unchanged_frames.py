@@ -21,6 +21,7 @@ def some_of(wanted):
     return [*enumerate(name for name, (kind, *_) in EDITS.items() if kind == wanted)][1::2]
 
 
+@pytest.mark.each_wheel
 def test_no_trap_gets_a_changed_frame_kept(tmp_path):
     results = try_pairs(tmp_path, enumerate(TRAPS))
     assert [(one.pair, one.fault) for one in results if one.fault] == []

@@ -124,7 +124,7 @@ def test_an_animated_value_that_does_not_show_is_checked_only_once(forked_embedd
     assert (context.holds.finding, context.holds.copied) == (HoldFinding.CHECKED, 6)
 
 
-@pytest.mark.each_wheel
+@pytest.mark.main_blender
 @pytest.mark.parametrize(
     "change",
     [

@@ -158,7 +158,7 @@ def test_hair_grows_as_before_after_keys_were_made(
     assert contents(tmp_path / "keyed") == contents(tmp_path / "rendered")
 
 
-@pytest.mark.each_wheel
+@pytest.mark.main_blender
 @pytest.mark.parametrize("file_format", ["PNG", "OPEN_EXR"])
 @pytest.mark.parametrize(
     ("change", "copies"),

@@ -30,7 +30,7 @@ from tests.support.forked_blender import OPTIONS
 from tests.support.picture_contents import contents
 from tests.unit.worker.recording_context import RecordingContext
 
-pytestmark = pytest.mark.each_wheel
+pytestmark = pytest.mark.main_blender
 
 FRAMES = range(1, 11)
 CHECKED = "is the same from the kept scene as from a new one"
@@ -99,6 +99,7 @@ def shot(forked_embedded: BlenderProgram, tmp_path: Path) -> Shot:
     return Shot(forked_embedded, tmp_path)
 
 
+@pytest.mark.each_wheel
 @pytest.mark.parametrize("frames", [FRAMES, (5, 1, 9, 2, 3, 10, 7, 4, 8, 6)], ids=["row", "jumps"])
 def test_a_flight_is_prepared_twice_and_checked_once(shot: Shot, frames: Iterable[int]) -> None:
     shot.render(FLIGHT + "r.image_settings.file_format = 'OPEN_EXR'\n", frames)

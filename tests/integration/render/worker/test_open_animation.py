@@ -23,10 +23,10 @@ from flamenco_p2p.worker.commands.blender_run import OpenBlenderFailed
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from flamenco_p2p.worker.tasks.slot import TaskStopwatch
 from tests.support.forked_blender import OPTIONS, fork_of
-from tests.support.projects.blenders import NEW, run_script
+from tests.support.projects.blenders import NEW, on_each_wheel, run_script
 from tests.unit.worker.recording_context import RecordingContext
 
-pytestmark = pytest.mark.each_wheel
+pytestmark = pytest.mark.main_blender
 
 EVALUATED = "The set is evaluated."
 OPENED = "The scripts are run."
@@ -106,7 +106,8 @@ async def shot(program: BlenderProgram, tmp_path: Path) -> AsyncIterator[Shot]:
 @pytest.mark.parametrize(
     "parts",
     [
-        *("", "script", "memory", "rebuilding", "sparks zone", "sparks layers", "only_passes"),
+        *on_each_wheel("sparks zone", "only_passes"),
+        *("", "script", "memory", "rebuilding", "sparks layers"),
         *("cycles sparks memory", "cycles persistent sparks"),
         # The real program sometimes aborts at drawing, which Cycles does not need.
         pytest.param("cycles", marks=pytest.mark.real_program),
@@ -131,7 +132,9 @@ async def test_keys_do_not_interrupt_a_heavy_set_or_a_script(shot: Shot, parts: 
     assert shot.count(EVALUATED) <= evaluations
 
 
-@pytest.mark.parametrize("parts", ["", "script", "stereo", "leaving", "sparks zone script"])
+@pytest.mark.parametrize(
+    "parts", ["", "script", "leaving", *on_each_wheel("stereo", "sparks zone script")]
+)
 async def test_frames_that_others_render_are_left_out_without_a_new_evaluation(
     shot: Shot, parts: str
 ) -> None:
@@ -146,11 +149,11 @@ async def test_frames_that_others_render_are_left_out_without_a_new_evaluation(
 @pytest.mark.parametrize(
     "parts",
     [
-        *("", "twos", "only_passes", "sparks zone", "sparks twos", "sparks zone layers"),
+        *on_each_wheel("twos", "sparks zone cuts chase", "cycles memory blur"),
+        *("", "only_passes", "sparks zone", "sparks twos", "sparks zone layers"),
         *("memory", "cycles memory", "cycles sparks zone"),
         pytest.param("cycles persistent script", marks=pytest.mark.real_program),
-        *("sparks zone cuts chase", "cycles sparks zone blur", "cycles memory blur"),
-        *("sparks memory", "cycles persistent sparks zone steps blur"),
+        *("cycles sparks zone blur", "sparks memory", "cycles persistent sparks zone steps blur"),
     ],
 )
 async def test_frames_are_the_same_in_any_order(shot: Shot, parts: str) -> None:
@@ -164,7 +167,8 @@ async def test_frames_are_the_same_in_any_order(shot: Shot, parts: str) -> None:
     "parts",
     [
         *("", "twos", "fur", "memory", "sparks zone cuts chase", "cycles memory blur"),
-        *("cycles persistent script", "cycles persistent sparks zone", "cycles persistent fur"),
+        *("cycles persistent script", "cycles persistent sparks zone"),
+        *on_each_wheel("cycles persistent fur"),
     ],
 )
 async def test_a_linked_scene_renders_in_any_order(shot: Shot, parts: str) -> None:
@@ -188,7 +192,11 @@ async def test_a_linked_scene_is_evaluated_once_for_frames_in_a_row(shot: Shot) 
 
 
 @pytest.mark.parametrize(
-    "parts", ["clears_last_handlers", "clears_all_handlers", "only_passes clears_all_but_progress"]
+    "parts",
+    [
+        "clears_last_handlers",
+        *on_each_wheel("clears_all_handlers", "only_passes clears_all_but_progress"),
+    ],
 )
 async def test_an_animation_that_runs_on_is_ended_and_the_job_goes_on(
     shot: Shot, parts: str
@@ -232,6 +240,7 @@ async def test_scripts_begin_the_render_before_they_see_earlier_frames(shot: Sho
     await shot.render([4, 5, 9])
 
 
+@pytest.mark.each_wheel
 def test_earlier_frames_of_a_scene_with_freestyle_do_not_crash(program: BlenderProgram) -> None:
     code = PLAYS_WITH_FREESTYLE.format(loader=loader.__file__)
     argv = [*program.argv, *OPTIONS, "--python-exit-code", "3", "--python-expr", code]

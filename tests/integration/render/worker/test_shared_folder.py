@@ -20,10 +20,10 @@ from flamenco_p2p.in_blender.results.staging import new_staging_name
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.support.forked_blender import OPTIONS
-from tests.support.projects.blenders import run_script
+from tests.support.projects.blenders import on_each_wheel, run_script
 from tests.unit.worker.recording_context import RecordingContext
 
-pytestmark = pytest.mark.each_wheel
+pytestmark = pytest.mark.main_blender
 
 SETUP = "import bpy; bpy.context.scene.render.use_overwrite = {}"
 # Such a script needs a Blender of its own.
@@ -87,7 +87,9 @@ async def shot(program: BlenderProgram, tmp_path: Path) -> AsyncIterator[SharedS
     await shot.context.resident_blender.close()
 
 
-@pytest.mark.parametrize("parts", ["stereo", "odd_nodes", "rebuilding", "sparks script"])
+@pytest.mark.parametrize(
+    "parts", [*on_each_wheel("stereo", "odd_nodes"), "rebuilding", "sparks script"]
+)
 @pytest.mark.parametrize("overwrites", [True, False])
 async def test_the_folder_ends_as_after_blender_alone(
     shot: SharedShot, parts: str, overwrites: bool
@@ -202,6 +204,7 @@ async def test_a_frame_that_nobody_has_asked_for_does_not_reach_the_folder(
     assert len(shot.files()) == 5
 
 
+@pytest.mark.each_wheel
 @pytest.mark.parametrize("overwrites", [True, False])
 async def test_a_script_that_renders_a_still_or_saves_an_image_overwrites_no_painting(
     shot: SharedShot, overwrites: bool
