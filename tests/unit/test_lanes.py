@@ -123,6 +123,7 @@ def test_the_others_are_all_lanes_but_the_quick_one():
     assert sorted(("quick", *NAMES["others"])) == sorted(lanes)
 
 
+@pytest.mark.on_windows
 @pytest.mark.parametrize("failing", ["", "first", "last"])
 def test_each_lane_is_shown_and_any_failure_counts(failing, monkeypatch, tmp_path, capsys):
     lane = f"import sys; print('ran', sys.argv[1]); sys.exit(sys.argv[1] == {failing!r})"
@@ -137,6 +138,7 @@ def test_each_lane_is_shown_and_any_failure_counts(failing, monkeypatch, tmp_pat
 def test_the_cost_of_a_file_includes_its_children_and_forks(monkeypatch, tmp_path):
     (tmp_path / "test_spending.py").write_text(SPENDING)
     monkeypatch.setattr(running, "ROOT", tmp_path)
+    monkeypatch.delenv("TESTS_REPORTS", raising=False)  # it is no result of this run
     with collecting_results() as results, collecting_results("lane"):
         assert not run_pytest(["-p", "tests.tools.lanes.processor_time"], {"PYTHONPATH": str(ROOT)})
     (result,) = results

@@ -1,7 +1,7 @@
 """Test the program on Windows, by Wine. Installs what that needs.
 
-`--unit` only runs the checks and the lane `quick` on Windows' Python; with arguments, only
-pytest. Other arguments are passed to the pytest on Linux that starts Windows nodes.
+`--unit` only runs the tests of the lane `quick` on Windows' Python; with arguments, those that
+they name. Other arguments are passed to the pytest on Linux that starts Windows nodes.
 """
 
 from __future__ import annotations
@@ -20,11 +20,15 @@ from typing import IO
 
 from downloads.program import build_wheel
 from tests.integration.network.lab.namespaces import leave_the_machines_network
-from tests.integration.windows import checks, wine
+from tests.integration.windows import wine
+from tests.tools.lanes.results import report_option
 from tests.tools.lanes.running import in_parallel, install_missing, run_checks, run_pytest
 from tests.tools.lanes.table import FOR_WINDOWS
 
-CHECKS = [("mypy", "--no-error-summary", "--platform=darwin", "--cache-dir=.mypy_cache/darwin")]
+CHECKS = [
+    ("mypy", "--no-error-summary", f"--platform={system}", f"--cache-dir=.mypy_cache/{system}")
+    for system in ("win32", "darwin")
+]
 ABOUT_DRIVES = (
     "tests/integration/windows/native",
     "tests/unit/files/test_output_folder.py",
@@ -53,16 +57,16 @@ def main(arguments: Sequence[str]) -> int:
     if arguments[:1] == ["--unit"]:
         if not arguments[1:]:
             return run_quick_lane(sys.stdout.buffer)
-        return run_on_windows(["pytest", *arguments[1:]], sys.stdout.buffer, lists_drives=True)
+        return run_on_windows(arguments[1:], sys.stdout.buffer, lists_drives=True)
     with TemporaryDirectory() as folder, ThreadPoolExecutor() as executor:
         variables = {"TESTS_WHEEL": str(build_wheel(Path(folder)))}
         if arguments:
             return run_pytest([*in_parallel(2), *arguments], variables)
-        for_macos = executor.submit(run_checks, CHECKS, "nice", "-n", "19")
+        types = executor.submit(run_checks, CHECKS, "nice", "-n", "19")
         unit = executor.submit(run_quick_lane, output := BytesIO())
         farms = run_pytest([*in_parallel(3), "-m", "windows"], variables)
     sys.stdout.buffer.write(output.getvalue())
-    return int(any((farms, unit.result(), for_macos.result())))
+    return int(any((farms, unit.result(), types.result())))
 
 
 def has_wine() -> bool:
@@ -74,34 +78,28 @@ def has_wine() -> bool:
 
 
 def run_quick_lane(output: IO[bytes]) -> int:
-    """Run the checks and each test of the lane `quick` once; return 0 if all succeed."""
-    most = ["tests", "quick", "-q", *(f"--ignore={path}" for path in ABOUT_DRIVES)]
-    rest = ["pytest", "-q", "-m", "quick", *ABOUT_DRIVES]
+    """Run each test of the lane `quick` once; return 0 if all succeed."""
+    most = ["-q", "-m", "quick", *(f"--ignore={path}" for path in ABOUT_DRIVES)]
+    rest = ["-q", "-m", "quick", *ABOUT_DRIVES]
     failed = run_on_windows(most, output, lists_drives=False)
     return run_on_windows(rest, output, lists_drives=True) or failed
 
 
-def run_on_windows(command: Sequence[str], output: IO[bytes], *, lists_drives: bool) -> int:
-    """Run the module `tests` or `pytest` on Windows' Python; return 0 if all tests succeed."""
+def run_on_windows(arguments: Sequence[str], output: IO[bytes], *, lists_drives: bool) -> int:
+    """Run pytest on Windows' Python; return 0 if all tests succeed."""
     leave_the_machines_network()
     variables = {
         "PYTHONPATH": wine.on_drive_z(wine.ROOT / "src"),
-        "PYTEST_ADDOPTS": "-p no:cacheprovider",
-        "MYPY_CACHE_DIR": r".mypy_cache\wine",
-        "RUFF_NO_CACHE": "true",
+        "PYTHONIOENCODING": "utf-8",  # for a pipe, Windows would use a code page
         # Compiled tests contain their paths, so Linux cannot use them.
         "PYTHONPYCACHEPREFIX": wine.on_drive_z(wine.TOOLS / "compiled"),
     }
-    if command[0] == "pytest":
-        variables["PYTHONIOENCODING"] = "utf-8"  # as `tests` sets it
+    pytest = (wine.PYTHON, "-m", "pytest", "-p", "no:cacheprovider", *report_option(), *arguments)
     with (
         TemporaryDirectory() as folder,
         wine.new_windows(Path(folder) / "windows", lists_drives=lists_drives) as windows,
     ):
-        checks.install(windows)
-        program = windows.start(
-            wine.PYTHON, "-m", *command, output=output, cwd=wine.ROOT, variables=variables
-        )
+        program = windows.start(*pytest, output=output, cwd=wine.ROOT, variables=variables)
         program.wait()
     program.copying.join()
     return program.returncode

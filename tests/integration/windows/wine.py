@@ -44,6 +44,7 @@ def _wake(csock):
             if not select.select((), (csock,), (), 5)[1]:  # it is really full
                 raise
 """
+_RANDOM_BYTES = "LIBRARY bcryptprimitives.dll\nEXPORTS ProcessPrng = advapi32.SystemFunction036\n"
 _INHERITED = (
     "PATH",
     "CI",
@@ -65,7 +66,7 @@ def use_fixed_addresses() -> None:
 def prepare() -> None:
     """Install Python with its packages, and a new Windows, unless they are up to date."""
     sources = (ROOT / "pyproject.toml").read_bytes().partition(b"[project.scripts]")[0]
-    mark = TOOLS / hashlib.sha256(sources).hexdigest()[:12]
+    mark = TOOLS / hashlib.sha256(sources + Path(__file__).read_bytes()).hexdigest()[:12]
     if not mark.exists():
         shutil.rmtree(TOOLS, ignore_errors=True)
         TOOLS.mkdir()
@@ -78,6 +79,7 @@ def prepare() -> None:
 def _install_python() -> None:
     conda_forge.install_windows_python("3.11", TOOLS / "python")
     keep_wake_ups(TOOLS / "python")
+    _link_random_bytes(TOOLS / "python")
     tools.run(
         "uv", "pip", "install", "--quiet", "--target", str(TOOLS / "python/Lib/site-packages"),
         "--python-platform", windows.PLATFORM, "--python-version", "3.11",
@@ -96,6 +98,13 @@ def keep_wake_ups(python: Path) -> None:
     before, after = file.read_bytes().split(rb"csock.send(b'\0')")
     file.unlink()  # it may be a link into a cache
     file.write_bytes(before + b"_wake(csock)" + after + _WAKE)
+
+
+def _link_random_bytes(folder: Path) -> None:
+    """Make a library that Hypothesis needs and Wine 8 lacks. It forwards to an older one."""
+    exports, library = folder / "bcryptprimitives.def", folder / "bcryptprimitives.dll"
+    exports.write_text(_RANDOM_BYTES, "ascii")
+    tools.run("ld", "-m", "i386pep", "--shared", "--entry=0", "-o", str(library), str(exports))
 
 
 def _avoid_placeholders(blender: Path) -> None:

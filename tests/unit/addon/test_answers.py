@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-import pytest
-
 from blender_addon.core.answers import Job, Notice, read_job, read_test_frames
 from blender_addon.core.formatting import (
     ended_text,
@@ -18,8 +16,6 @@ from blender_addon.core.formatting import (
 from blender_addon.core.remedies import remedy_for
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import TaskKey, format_id, format_task_id
-
-pytestmark = pytest.mark.on_windows
 
 
 def test_the_frames_before_the_pause_are_the_test_frames() -> None:

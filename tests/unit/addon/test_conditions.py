@@ -12,8 +12,6 @@ from blender_addon.core.errors import FarmError
 from blender_addon.core.remedies import remedy_for
 from blender_addon.core.submission import job_conditions
 
-pytestmark = pytest.mark.on_windows
-
 NOON = datetime.fromisoformat("2030-06-01 12:00")
 
 

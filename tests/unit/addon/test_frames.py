@@ -9,8 +9,6 @@ from hypothesis import strategies as st
 from blender_addon.core import frames as ours
 from flamenco_p2p.rules.frames import frame_ranges as farm
 
-pytestmark = pytest.mark.on_windows
-
 
 @given(st.sets(st.integers(0, 300), min_size=1))
 def test_the_farm_reads_the_add_ons_text(wanted: set[int]) -> None:

@@ -20,8 +20,6 @@ from blender_addon.core.remedies import (
 from blender_addon.core.watch import has_stopped
 from flamenco_p2p.submit.new_job import NewJob
 
-pytestmark = pytest.mark.on_windows
-
 FAILED = {
     "state": "failed", "failure": "The scene has no camera.", "can_retry": True,
     "needs_attention": True,

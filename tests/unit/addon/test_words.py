@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-import pytest
-
 from blender_addon.core.answers import Worker, read_cards
 from blender_addon.core.formatting import workers_text
-
-pytestmark = pytest.mark.on_windows
 
 
 def test_workers_are_listed_with_graphics_cards_if_there_are_few() -> None:

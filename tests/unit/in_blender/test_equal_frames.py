@@ -3,13 +3,9 @@
 import json
 from dataclasses import dataclass
 
-import pytest
-
 from flamenco_p2p.in_blender.holds.equal_frames import EqualFrames
 from flamenco_p2p.in_blender.holds.kept_pictures import KeptPictures
 from flamenco_p2p.in_blender.protocol.keys import FrameKey, KeySet
-
-pytestmark = pytest.mark.on_windows
 
 
 def equal_frames(letters: str) -> EqualFrames:

@@ -7,8 +7,6 @@ import pytest
 from flamenco_p2p.in_blender.costs import Costs
 from flamenco_p2p.in_blender.holds.key_budget import FIRST_FRAMES, KeyBudget
 
-pytestmark = pytest.mark.on_windows
-
 
 class Outcome(NamedTuple):
     share: float  # of the time of Blender alone

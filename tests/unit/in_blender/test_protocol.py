@@ -12,8 +12,6 @@ from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.in_blender.protocol import frames, lines, scenes
 from flamenco_p2p.wire.submissions import UsedAddon
 
-pytestmark = pytest.mark.on_windows
-
 
 @pytest.mark.parametrize(
     ("sent", "record"),

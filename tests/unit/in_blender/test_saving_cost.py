@@ -5,8 +5,6 @@ import pytest
 from flamenco_p2p.in_blender.costs import Costs
 from flamenco_p2p.in_blender.raw_passes.saving_cost import SavingCost
 
-pytestmark = pytest.mark.on_windows
-
 
 def verdicts(*shares):
     cost, found = SavingCost(Costs(steady_s=10)), []

@@ -27,8 +27,6 @@ from flamenco_p2p.rules.files.transfer_mode import (
     portable_settings,
 )
 
-pytestmark = pytest.mark.on_windows
-
 PIECES = [*'<>:"|?*. \na渲\uf022', "%3A", "CON", "nul", "Lpt1", "conin$"]
 NAMES = st.lists(st.sampled_from(PIECES), min_size=1, max_size=4).map("".join)
 

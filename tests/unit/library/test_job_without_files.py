@@ -12,8 +12,6 @@ from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.library.submission import Submitter
 
-pytestmark = pytest.mark.on_windows
-
 
 class Flaky(FarmClient):
     """Loses the first `lost` answers, and records the keys."""

@@ -10,8 +10,6 @@ from PIL import Image
 
 from flamenco_p2p.files.artifacts.previews import ShownRange, add_range, range_picture, read_range
 
-pytestmark = pytest.mark.on_windows
-
 HEIGHT = 96
 SKETCH = (200, ShownRange("a", "sketch", 0, 1, 1))
 

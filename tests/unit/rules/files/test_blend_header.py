@@ -10,8 +10,6 @@ import zstandard
 
 from flamenco_p2p.rules.files.blend_header import HEADER_BYTES, blender_version_of, compression_of
 
-pytestmark = pytest.mark.on_windows
-
 # Taken from files that Blender 3.4.1 and 5.0.1 saved.
 SAVED_BY_34: Final = bytes.fromhex("424c454e4445522d7633303452454e444800")
 SAVED_BY_50: Final = bytes.fromhex("424c454e44455231372d3031763035303052454e4400")

@@ -23,8 +23,6 @@ from flamenco_p2p.rules.files.file_names import (
 from flamenco_p2p.wire.files.checkout_manifest import sort_key
 from tests.support.sweeps import FEWER_EXAMPLES
 
-pytestmark = pytest.mark.on_windows
-
 
 def places(*paths: str) -> list[str]:
     layout = CheckoutLayout(paths)

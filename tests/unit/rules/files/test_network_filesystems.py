@@ -10,8 +10,6 @@ from flamenco_p2p.rules.files.network_filesystems import (
     network_filesystem,
 )
 
-pytestmark = pytest.mark.on_windows
-
 MOUNTS = (
     Mount("/", "ext4", "rw"),
     Mount("/home", "autofs"),

@@ -13,8 +13,6 @@ from flamenco_p2p.rules.files.file_names import MAX_PATH_LENGTH, PlatformFileNam
 from flamenco_p2p.wire.files.checkout_manifest import sort_key
 from tests.support.sweeps import FEWER_EXAMPLES
 
-pytestmark = pytest.mark.on_windows
-
 
 def names(platform: str, *paths: str) -> list[str]:
     """Return the names of files on a platform."""

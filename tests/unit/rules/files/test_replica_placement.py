@@ -12,8 +12,6 @@ from flamenco_p2p.rules.files.placement import (
     replica_rank,
 )
 
-pytestmark = pytest.mark.on_windows
-
 A, B, C, D = (NodeId(bytes([number]) * 16) for number in range(4))
 ALL = {A, B, C, D}
 GIB = 1024**3

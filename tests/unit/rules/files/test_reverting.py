@@ -5,8 +5,6 @@ import pytest
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.rules.files.reverting import Place, Standing, makes_room, standing
 
-pytestmark = pytest.mark.on_windows
-
 OWN, EARLIER_TRY, LATER, PAINTED = (Blob(letter * 64, 1) for letter in "abcd")
 
 

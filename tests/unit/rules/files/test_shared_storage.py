@@ -10,8 +10,6 @@ from flamenco_p2p.farm.files import FolderView
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.rules.files.transfer_mode import folders_in, is_shared
 
-pytestmark = pytest.mark.on_windows
-
 ANNA, BERT, CARL = (NodeId(name * 16) for name in (b"a", b"b", b"c"))
 NEW = FolderView({ANNA: "1", BERT: "2"})
 """Anna and Bert see the same folder."""

@@ -12,8 +12,6 @@ from flamenco_p2p.rules.files.transfer_mode import (
     portable_settings,
 )
 
-pytestmark = pytest.mark.on_windows
-
 
 def test_files_are_copied_unless_they_are_in_a_shared_folder() -> None:
     shared = ["/farm", "F:\\"]
