@@ -37,8 +37,8 @@ LINTERS = (
     ("pre-commit", "validate-config", ".pre-commit-config.yaml"),
 )
 ORDER = (
-    "farm", "windows", "network", "quick", "container", "5.3", "program", "5.2", "newest", "addon",
-    "4.5", "page", "render",
+    "farm", "windows", "network", "quick", "container", "program", "5.2", "5.3", "page", "newest",
+    "addon", "4.5", "render",
 )  # fmt: skip
 """Long lanes begin first. The last one has many short files, so all cores work to the end."""
 COSTS = ROOT / ".pytest_cache" / "costs.txt"

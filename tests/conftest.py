@@ -190,11 +190,11 @@ def nothing_left_behind() -> Iterator[None]:
 # --- what may be skipped
 
 
-def _is_for_another_system(item: pytest.Item) -> bool:
-    return any(_excludes(marker) for marker in item.iter_markers())
+def _does_not_apply(item: pytest.Item) -> bool:
+    return any(_excludes(marker, item.config) for marker in item.iter_markers())
 
 
-def _excludes(marker: pytest.Mark) -> bool:
+def _excludes(marker: pytest.Mark, config: pytest.Config) -> bool:
     match marker.name:
         case "linux":
             return sys.platform != "linux"
@@ -206,12 +206,14 @@ def _excludes(marker: pytest.Mark) -> bool:
             return embedded_version() < numbers(*marker.args)
         case "real_blender":
             return installed_version() < (5,)
+        case "long":
+            return "long" not in config.option.markexpr
     return False
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Skip tests whose program is missing and can only be installed by root; order the others."""
-    if others := set(filter(_is_for_another_system, items)):
+    if others := set(filter(_does_not_apply, items)):
         config.hook.pytest_deselected(items=[*others])
         items[:] = [item for item in items if item not in others]
     for program, name in ONLY_ROOT_INSTALLS.items():

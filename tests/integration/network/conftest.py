@@ -1,7 +1,6 @@
 """Fixtures of the network tests, and whether they can run here.
 
 Without root, `pytest tests/integration/network` restarts itself in namespaces where it is root.
-Tests marked `long` run only if `-m` names that mark.
 """
 
 from __future__ import annotations
@@ -36,17 +35,13 @@ def pytest_cmdline_main(config: pytest.Config) -> int | None:
     return subprocess.run(command, cwd=config.invocation_params.dir, check=False).returncode
 
 
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Give these tests a long time limit; skip them where no network can be created."""
     ours = [item for item in items if item.nodeid.startswith("tests/integration/network/")]
     for item in ours:
         item.add_marker(pytest.mark.timeout(LIMIT_S))
         if not can_make_networks():
             item.add_marker(pytest.mark.skip(reason="Network namespaces cannot be created here"))
-    if "long" not in config.option.markexpr:
-        long = [item for item in ours if item.get_closest_marker("long") is not None]
-        config.hook.pytest_deselected(items=long)
-        items[:] = [item for item in items if item not in long]
 
 
 @pytest.fixture

@@ -13,6 +13,7 @@ from tests.trials.software.scenarios import Scenarios
 LAST_RELEASE = "b2e6c73a96b056225b594bbfd086f8c2cc99381a"  # 0.4.0
 
 
+@pytest.mark.long
 @pytest.mark.blender
 def test_a_farm_of_the_last_release_is_updated_by_a_neighbour_while_it_renders(
     make_studio: Callable[..., Studio], monkeypatch: pytest.MonkeyPatch

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from downloads import signing
-from downloads.release_files import obstacles
+from downloads.release_files import DOWNLOADS, obstacles
 from downloads.windows import launcher
 from flamenco_p2p import __version__
 from flamenco_p2p.distribution.archives import addon_name, write_addon_with_node
@@ -27,6 +27,7 @@ from tests.integration.windows.wine import (
     LIMIT_S,
     PYTHON,
     ROOT,
+    Windows,
     new_windows,
     on_drive_z,
 )
@@ -37,12 +38,26 @@ __all__ = ["built", "linux_program"]  # fixtures
 
 # After installing an extension, the embedded Blender may crash while Wine unloads its libraries.
 END_AT_ONCE = "import os, _winapi; os._exit = lambda code: _winapi.TerminateProcess(-1, code)\n"
+CHECK_ONE_KIND = (
+    "import sys; from downloads import check; "
+    "check.DOWNLOADS = [one for one in check.DOWNLOADS if one.kind == sys.argv[1]]; "
+    "sys.exit(check.main(sys.argv[2:]))"
+)
+OF_ANOTHER_PYTHON = dict.fromkeys(("PYTHONPATH", "PYTHONHOME"), "C:\\")
 
 pytestmark = [pytest.mark.timeout(4 * LIMIT_S), pytest.mark.in_order]
 
 
+def add_another_programs_module(windows: Windows) -> None:
+    windows.file("C:/click.py").write_text("raise SystemExit('of another program')")
+
+
+# The add-on carries the zip, and `test_installed` renders with the installer's program.
+@pytest.mark.parametrize(
+    "kind", ["add-on", *(pytest.param(one, marks=pytest.mark.long) for one in ("zip", "installer"))]
+)
 def test_each_download_passes_the_check_before_a_release_whatever_another_python_has_set(
-    built, tmp_path: Path
+    built, tmp_path: Path, kind: str
 ) -> None:
     (dist := tmp_path / "dist").mkdir()
     for file in built.values():
@@ -55,14 +70,23 @@ def test_each_download_passes_the_check_before_a_release_whatever_another_python
         new_windows(tmp_path / "wine", lists_drives=False) as windows,
         blender_mirror.served(tmp_path / "mirror") as url,
     ):
-        windows.file("C:/click.py").write_text("raise SystemExit('of another program')")
-        windows.variables |= NO_POWER | dict.fromkeys(("PYTHONPATH", "PYTHONHOME"), "C:\\")
-        check = ("-E", "-m", "downloads.check", f"--dist={on_drive_z(dist)}", f"--mirror={url}")
+        add_another_programs_module(windows)
+        windows.variables |= NO_POWER | OF_ANOTHER_PYTHON
+        check = ("-E", "-c", CHECK_ONE_KIND, kind, f"--dist={on_drive_z(dist)}", f"--mirror={url}")
         run(partial(windows.start, PYTHON, cwd=ROOT), *check, limit_s=3 * LIMIT_S)
         assert not windows.file(INSTALLED).exists()
-    assert not [reason for reason in obstacles(dist, __version__) if "windows" in reason]
+    (download,) = (one for one in DOWNLOADS if (one.platform, one.kind) == ("win32", kind))
+    assert not [one for one in obstacles(dist, __version__) if download.name(__version__) in one]
 
 
+@pytest.fixture
+def beside_another_python(windows, monkeypatch) -> None:
+    add_another_programs_module(windows)
+    for name, value in OF_ANOTHER_PYTHON.items():
+        monkeypatch.setitem(windows.variables, name, value)
+
+
+@pytest.mark.usefixtures("beside_another_python")
 def test_a_program_in_the_users_folder_deletes_itself_from_its_page(windows, built) -> None:
     own = rf"{HOME}\AppData\Local\flamenco-p2p"
     shutil.unpack_archive(built[".zip"], windows.file(rf"{own}\program\current"))
