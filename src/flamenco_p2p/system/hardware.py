@@ -9,7 +9,7 @@ import platform
 import re
 import shutil
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
@@ -18,6 +18,7 @@ from typing import Any, Final, NamedTuple
 import psutil
 
 from flamenco_p2p.farm.devices import CardLoad
+from flamenco_p2p.in_blender.protocol.devices import numbered, plain_name
 from flamenco_p2p.rules.cluster.members import MachineTraits
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.system import resources
@@ -26,7 +27,7 @@ from flamenco_p2p.wire.machines import Graphics, Hardware, Load
 
 _NVIDIA: Final = ("nvidia-smi", "--query-gpu=name,memory.total", "--format=csv,noheader,nounits")
 _NVIDIA_LOAD: Final = (
-    "nvidia-smi", "--query-gpu=utilization.gpu,memory.used,memory.total",
+    "nvidia-smi", "--query-gpu=utilization.gpu,memory.used,memory.total,name",
     "--format=csv,noheader,nounits",
 )  # fmt: skip
 _AMD_LOAD: Final = ("gpu_busy_percent", "mem_info_vram_used", "mem_info_vram_total")
@@ -96,13 +97,16 @@ def graphics_load() -> tuple[float | None, float | None]:
     return max(_loads_in_percent(), default=(None, None))
 
 
-def card_loads() -> list[CardLoad]:
-    """Return the state of each card whose driver tells it: NVIDIA's, and AMD's on Linux."""
-    return [CardLoad(busy / 100, memory / 100) for busy, memory in _loads_in_percent()]
+def card_loads(unused: Collection[str]) -> list[CardLoad]:
+    """Return the state of each card whose driver tells it: NVIDIA's, and AMD's on Linux.
+
+    NVIDIA's cards with the plain names in `unused` are left out.
+    """
+    return [CardLoad(busy / 100, memory / 100) for busy, memory in _loads_in_percent(unused)]
 
 
-def _loads_in_percent() -> list[tuple[float, float]]:
-    cards = parse_nvidia_load(answer_of(*_NVIDIA_LOAD))
+def _loads_in_percent(unused: Collection[str] = ()) -> list[tuple[float, float]]:
+    cards = parse_nvidia_load(answer_of(*_NVIDIA_LOAD), unused)
     for device in Path("/sys/class/drm").glob("card?/device"):  # AMD's driver on Linux
         busy, used, total = (text_of(device / name) for name in _AMD_LOAD)
         if all(number.isdecimal() for number in (busy, used, total)) and int(total):
@@ -119,13 +123,14 @@ def any_graphics_load() -> int:
     return max((int(one) for one in found if one.isdecimal()), default=0)
 
 
-def parse_nvidia_load(output: str) -> list[tuple[float, float]]:
-    """Return load and memory use in percent from `nvidia-smi`'s output: %, MiB, MiB."""
-    numbers = [[part.strip() for part in line.split(",")] for line in output.splitlines()]
+def parse_nvidia_load(output: str, unused: Collection[str] = ()) -> list[tuple[float, float]]:
+    """Return load and memory use in percent from `nvidia-smi`'s output: %, MiB, MiB, name."""
+    rows = [[part.strip() for part in line.split(",")] for line in output.splitlines()]
+    names = map(plain_name, numbered(row[-1] for row in rows))
     return [
-        (float(each[0]), 100 * int(each[1]) / int(each[2]))
-        for each in numbers
-        if len(each) == 3 and all(part.isdecimal() for part in each) and int(each[2])
+        (float(row[0]), 100 * int(row[1]) / int(row[2]))
+        for row, name in zip(rows, names, strict=True)
+        if len(row) == 4 and all(map(str.isdecimal, row[:3])) and int(row[2]) and name not in unused
     ]
 
 

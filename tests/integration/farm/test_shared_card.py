@@ -48,7 +48,7 @@ class Machine:
         self._farm, self._root, self._folder = farm, folder, folder / "job"
 
     def use_memory(self, percent: int) -> None:
-        replace_text(self._root / "load", f"0, {percent}, 100\n")
+        replace_text(self._root / "load", f"0, {percent}, 100, A card\n")
 
     def draw(self, *, fits: int, full: str = "crash") -> None:
         self._card = {"fits": fits, "full": full}

@@ -30,8 +30,9 @@ def test_graphics_cards_have_a_name_and_memory() -> None:
 
 
 def test_the_load_of_graphics_cards_is_read() -> None:
-    output = "12, 1024, 4096\n97, 2048, 8192\n[N/A], 1, 2\nno such device\n"
+    output = "12, 1024, 4096, RTX\n97, 2048, 8192, RTX\n[N/A], 1, 2, GT\nno such device\n"
     assert max(hardware.parse_nvidia_load(output)) == (97, 25)
+    assert hardware.parse_nvidia_load(output, unused=["RTX #2"]) == [(12, 25)]
     assert hardware.parse_nvidia_load("") == []
 
 

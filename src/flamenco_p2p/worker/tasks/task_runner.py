@@ -16,6 +16,7 @@ from typing import Final, TypeVar
 from flamenco_p2p.client.answers import AssignedTask, MayKeepRunning
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.clock import steady_s
+from flamenco_p2p.farm.devices import CardLoad
 from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.rules.frames.image_slices import image_part
 from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
@@ -128,8 +129,11 @@ class TaskRunner:
         if not self._card.users() and uses_card(self.programs, task.device):
             self._group.create_task(self._read_idle_cards())
 
+    async def _card_loads(self) -> list[CardLoad]:
+        return await asyncio.to_thread(hardware.card_loads, self.programs.unused_cards)
+
     async def _read_idle_cards(self) -> None:
-        self.frames_at_once.add_idle_reading(await asyncio.to_thread(hardware.card_loads))
+        self.frames_at_once.add_idle_reading(await self._card_loads())
 
     def _track(self, run: TaskRun, running: asyncio.Task[bool]) -> None:
         self._runs[run] = running
@@ -183,7 +187,7 @@ class TaskRunner:
                 continue
             await asyncio.sleep(pause_s)
             blenders = len(self._card.users())
-            cards = await asyncio.to_thread(hardware.card_loads)
+            cards = await self._card_loads()
             if blenders <= 1 and any(card.memory > FULL_CARD_SHARE for card in cards):
                 self.programs.keeps_scene.update(dict.fromkeys(self._jobs_kept_on_card(), False))
             self.frames_at_once.add_reading(cards, blenders)
