@@ -57,8 +57,10 @@ from flamenco_p2p.manager.work.frame_gates import FrameGates
 from flamenco_p2p.manager.work.frame_plans import FramePlans
 from flamenco_p2p.manager.work.held_frames import HeldFrames
 from flamenco_p2p.manager.work.images import Images
+from flamenco_p2p.manager.work.kept_waiting import KeptWaiting
 from flamenco_p2p.manager.work.lost_attempts import LostAttempts
 from flamenco_p2p.manager.work.one_blender import OneBlender
+from flamenco_p2p.manager.work.preview_videos import PreviewVideos
 from flamenco_p2p.manager.work.raw_passes import RawPasses
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.work.second_attempts import SecondAttempts
@@ -273,12 +275,14 @@ class Manager:
         self.machine_waker = MachineWaker(context, workers, sleep, queue, node.cards_of, wake)
 
         # Work.
-        images, thumbnails = Images(context, workers), node.thumbnails
+        waiting = KeptWaiting(context)
+        previews = PreviewVideos(context, workers, waiting)
+        images, thumbnails = Images(context, workers, waiting), node.thumbnails
         self._one_blender = OneBlender(context, workers)
         self._log_notes = TaskLogNotes(context)
         self.raw_passes = RawPasses(context, workers)
         self.ready_tasks = ReadyTasks(
-            context, workers, images, queue, FrameGates(context), self.raw_passes
+            context, workers, images, previews, queue, FrameGates(context), self.raw_passes
         )
         self.failures = Failures(context, workers, self.ready_tasks)
         self.task_updates = TaskUpdates(context, workers, self.failures)

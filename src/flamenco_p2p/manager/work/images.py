@@ -20,6 +20,7 @@ from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.work.claims import Range
+from flamenco_p2p.manager.work.kept_waiting import KeptWaiting
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames import image_slices as rules
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
@@ -42,8 +43,8 @@ class _Image:
 @dataclass(eq=False)
 class Images(ManagerPart):
     _workers: CapableWorkers
+    _waiting: KeptWaiting
     _images: dict[JobId, _Image] = field(default_factory=dict)
-    _waiting_since: dict[TaskKey, float] = field(default_factory=dict)
     # Speeds are relative, and come from comparing machines on frames of the same jobs.
     _speeds: dict[WorkerId, float] = field(default_factory=dict)
     _measured_s: float = -math.inf
@@ -106,7 +107,7 @@ class Images(ManagerPart):
 
     async def waits_for_faster(self, worker: WorkerId, job: Job, key: TaskKey) -> bool:
         """Return whether a worker should leave an undivided image to a faster idle machine."""
-        if clock.steady_s() - self._waiting_since.get(key, math.inf) >= PATIENCE_S:
+        if self._waiting.is_over(key):
             return False
         found = await self._reads.task(key)
         if found is None or found[0].role is TaskRole.SLICE:
@@ -121,7 +122,10 @@ class Images(ManagerPart):
         # a scene can be divided, so there is no earlier sign.
         if await self._files.dependency_outputs(key):
             return False
-        self._begin_waiting(key)
+        if self._waiting.begin(key, PATIENCE_S):
+            # The image could not be divided, so its slices were empty. Their measured times are
+            # dropped, as they would wrongly keep other machines from the job.
+            self._images.pop(key.job, None)
         return True
 
     async def _recent_speeds(self) -> dict[WorkerId, float]:
@@ -129,15 +133,3 @@ class Images(ManagerPart):
             self._speeds = await Timeline(self._reads).recent_speeds()
             self._measured_s = clock.steady_s()
         return self._speeds
-
-    def _begin_waiting(self, key: TaskKey) -> None:
-        if key in self._waiting_since:
-            return
-        jobs, waiting = self._live_state.jobs, self._waiting_since
-        self._waiting_since = {one: at_s for one, at_s in waiting.items() if one.job in jobs}
-        self._waiting_since[key] = clock.steady_s()
-        # The image could not be divided, so its slices were empty. Their measured times are
-        # dropped, as they would wrongly keep other machines from the job.
-        self._images.pop(key.job, None)
-        self._wake_ups.wake(WORK_AVAILABLE)
-        asyncio.get_running_loop().call_later(1.1 * PATIENCE_S, self._wake_ups.wake, WORK_AVAILABLE)

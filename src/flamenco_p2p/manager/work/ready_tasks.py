@@ -21,6 +21,7 @@ from flamenco_p2p.manager.work.claims import Candidate, Claim, Range
 from flamenco_p2p.manager.work.exclusions import Exclusions
 from flamenco_p2p.manager.work.frame_gates import FrameGates
 from flamenco_p2p.manager.work.images import Images
+from flamenco_p2p.manager.work.preview_videos import PreviewVideos
 from flamenco_p2p.manager.work.raw_passes import RawPasses
 from flamenco_p2p.manager.work.task_queue import Queue
 from flamenco_p2p.manager.workers.availability import CapableWorkers
@@ -41,6 +42,7 @@ class ReadyTasks(ManagerPart):
 
     _workers: CapableWorkers
     _images: Images
+    _preview_videos: PreviewVideos
     _fair_queue: FairQueue
     _gates: FrameGates
     _raw_passes: RawPasses
@@ -100,13 +102,17 @@ class ReadyTasks(ManagerPart):
         return None
 
     async def _leaves_to_others(self, worker: Worker, queue: Queue, chosen: Candidate) -> bool:
-        """Return whether a faster or newer machine should get a task; if so, put it back."""
+        """Return whether a better machine should get a task; if so, put it back."""
         is_left = True  # The task is also put back if the request is cancelled meanwhile.
         try:
             if queue.job.spec.type == IMAGE_JOB_TYPE:
                 is_left = await self._images.waits_for_faster(worker.id, queue.job, chosen.task)
+            elif chosen.task.no == FINAL_VIDEO_TASK:
+                is_left = not can_make(worker, self._nodes())
             else:
-                is_left = chosen.task.no == FINAL_VIDEO_TASK and not can_make(worker, self._nodes())
+                is_left = await self._preview_videos.waits_for_submitter(
+                    worker, queue.job, chosen.task, self._last_jobs
+                )
         finally:
             if is_left:
                 queue.admit(chosen.type, [chosen.position])
