@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from PIL import Image
 
-from flamenco_p2p.system.resources import IdleCores
-from flamenco_p2p.worker.video import segments
+from flamenco_p2p.worker.video import ahead, segments
 from tests.integration.farm.studio import before_each_frame, patiently, save_scene, studio_in
 from tests.integration.render.commands.test_ffmpeg import colours
 
@@ -28,7 +28,7 @@ def test_only_the_last_segment_is_left_after_the_last_frame(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(segments, "_MIN_PIXELS", 0)
-    monkeypatch.setattr(IdleCores, "measure", lambda _: 1.0)
+    monkeypatch.setattr(ahead, "IdleCores", lambda: SimpleNamespace(measure=lambda: 1.0))
     go, stored = tmp_path / "go", tmp_path / "node" / segments.FOLDER
     waiting = (
         f"while scene.frame_current == 17 and not os.path.exists({str(go)!r}): time.sleep(.02)"
@@ -37,11 +37,11 @@ def test_only_the_last_segment_is_left_after_the_last_frame(
     with studio_in(tmp_path / "node", worker=True, use="always") as farm:
         farm.run("submit", tmp_path / "shot.blend", "--output", "scene", "--set", "chunk_size=8")
         patiently(lambda: len([*stored.glob("*.mp4")]) == 2)
-        ahead = {one: one.stat().st_ino for one in stored.glob("*.mp4")}
+        early = {one: one.stat().st_ino for one in stored.glob("*.mp4")}
         go.touch()
         patiently((video := tmp_path / "frames" / "shot-1-17.mp4").exists)
     assert len([*stored.glob("*.mp4")]) == 3
-    assert {one: one.stat().st_ino for one in ahead} == ahead
+    assert {one: one.stat().st_ino for one in early} == early
     frames = sorted(video.parent.glob("*.png"))
     reds = [Image.open(one).getpixel((16, 16))[0] for one in frames]
     assert [red for red, _, _ in colours(video)] == pytest.approx(reds, abs=4)

@@ -37,7 +37,7 @@ from flamenco_p2p.worker.video.pool import MAX_ENCODERS, EncoderPool, SegmentEnc
 from flamenco_p2p.worker.video.segments import Picture, Segment, cut, segment_length
 
 _PAUSE_S: Final = 0.2  # Over a shorter time, idle cores cannot be measured.
-_LOOKING_SHARE: Final = 0.05  # Looking for new frames takes at most this share of the time.
+_LOOKING_SHARE: Final = 0.1  # Looking for new frames takes at most this share of the time.
 
 
 class _Preview(NamedTuple):
@@ -140,9 +140,11 @@ class EncodingAhead:
         await asyncio.to_thread(idle_cores.measure)
         await asyncio.sleep(_PAUSE_S)
         while pool.failure is None and await self._goes_on(rendering):
-            self._has_news.clear()
             idle = round(min(await asyncio.to_thread(idle_cores.measure), MAX_ENCODERS))
-            if idle and (began_s := steady_s()) >= look_at_s:
+            # If it is too early to look again, the news stay for the next round.
+            if may_look := (began_s := steady_s()) >= look_at_s:
+                self._has_news.clear()
+            if may_look and idle:
                 results = await self._files.dependency_outputs(preview.task)
                 found = await asyncio.to_thread(self._find_work, preview, results, {*pool.pending})
                 if found is None:
