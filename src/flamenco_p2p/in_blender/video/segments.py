@@ -44,7 +44,7 @@ def serve() -> None:
 
 
 def _density(picture: Path) -> tuple[int, int]:
-    """Return a PNG's pixels per metre, across and down; equal numbers for other files."""
+    """Return a PNG's pixels per metre, across and down; equal numbers if it names none."""
     with picture.open("rb") as file:
         chunk = file.read(_HEADER_BYTES).partition(b"\0\0\0\x09pHYs")[2][:8]
     across, down = struct.unpack(">II", chunk.ljust(8, b"\0"))

@@ -55,7 +55,7 @@ async def join_segments(
 def _segments_of(frames: Sequence[Frame], encoder: Encoder, folders: TaskFolders) -> list[Segment]:
     return [
         Segment.of([Picture(one.path, _digest(one.path, folders)) for one in some], encoder)
-        for some in cut(frames, segment_length(frames[0].path))
+        for some in cut(frames, segment_length(frames[0].path, encoder))
     ]
 
 

@@ -166,7 +166,8 @@ class EncodingAhead:
         first = next((one for one in blobs.values() if self._blobs.has(one)), None)
         if first is None:
             return _Work([])
-        if not (segments := cut(preview.frames, segment_length(self._blobs.path(first)))):
+        length = segment_length(self._blobs.path(first), preview.encoder)
+        if not (segments := cut(preview.frames, length)):
             return None
         ready, incomplete = [], 0
         for frames in segments:

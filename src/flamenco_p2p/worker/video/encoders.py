@@ -22,6 +22,7 @@ from flamenco_p2p.worker.programs import NoBlender, Programs, Version
 from flamenco_p2p.worker.video.frames import ffmpeg_input, start_of
 
 _OTHER_VIDEOS: Final = (IS_FINAL_PARAMETER, "asTheScene", "exeArgs", "argsBefore")
+_FIRST_WITH_DENSITY: Final = (4, 5)  # Since then, a PNG tells the shape of its pixels.
 
 Encode = Callable[[Sequence[str], Path], Awaitable[None]]
 """Encodes pictures into a file, whose folder may get further files."""
@@ -115,4 +116,6 @@ def encoder_for(values: Mapping[str, Any], programs: Programs) -> Encoder | None
         has_h264 = ffmpeg_arguments.replace_missing_encoder(args, ffmpeg.encoders) == args
         return Ffmpeg(ffmpeg.path, tuple(args), rate) if has_h264 else None
     blender = programs.choose_blender(None, DeviceNeed(features=(VIDEOS,)))
-    return None if isinstance(blender, NoBlender) else Blender(blender.argv, blender.version, rate)
+    if isinstance(blender, NoBlender) or blender.version < _FIRST_WITH_DENSITY:
+        return None
+    return Blender(blender.argv, blender.version, rate)

@@ -18,7 +18,7 @@ from PIL import Image
 from flamenco_p2p import __version__
 from flamenco_p2p.files.images import IMAGE_FORMATS
 from flamenco_p2p.system import disk, own_files
-from flamenco_p2p.worker.video.encoders import Encoder
+from flamenco_p2p.worker.video.encoders import Blender, Encoder
 from flamenco_p2p.worker.video.mp4 import CannotJoin, Clip
 
 FOLDER: Final = "worker/segments"  # This is a path in the data folder.
@@ -50,13 +50,15 @@ class Segment(NamedTuple):
         return cls(name, tuple(one.path for one in pictures))
 
 
-def segment_length(picture: str) -> int | None:
+def segment_length(picture: str, encoder: Encoder) -> int | None:
     """Return how many frames like this one make a segment; None if it gets none. Blocks.
 
-    Pillow cannot read the formats that need the scene's view transform, such as EXR.
+    Pillow cannot read the formats that need the scene's view transform, such as EXR. Blender's
+    video shows the shape of the pixels, which without the scene only a PNG tells.
     """
+    formats = ("PNG",) if isinstance(encoder, Blender) else IMAGE_FORMATS
     try:
-        with Image.open(picture, formats=IMAGE_FORMATS) as image:
+        with Image.open(picture, formats=formats) as image:
             return max(_MIN_FRAMES, _MIN_PIXELS // (image.width * image.height))
     except (OSError, ValueError, Image.DecompressionBombError):
         return None

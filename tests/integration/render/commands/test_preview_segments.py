@@ -17,7 +17,7 @@ from PIL import Image
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, FfmpegProgram, Programs
-from flamenco_p2p.worker.video import segments
+from flamenco_p2p.worker.video import encoders, segments
 from flamenco_p2p.worker.video.pool import SegmentEncoders
 from tests.integration.render.commands.test_blender_video import loud_from, values
 from tests.integration.render.commands.test_ffmpeg import (
@@ -73,9 +73,9 @@ def _short_segments(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture(params=["FFmpeg", "Blender"])
-def shot(request: pytest.FixtureRequest, forked: BlenderProgram, tmp_path: Path) -> Shot:
+def shot(request: pytest.FixtureRequest, forked_embedded: BlenderProgram, tmp_path: Path) -> Shot:
     ffmpeg = WITH_FFMPEG.ffmpeg if request.param == "FFmpeg" else None
-    return Shot(tmp_path, Programs((forked,), ffmpeg))
+    return Shot(tmp_path, Programs((forked_embedded,), ffmpeg))
 
 
 @pytest.mark.each_wheel
@@ -91,12 +91,24 @@ async def test_after_a_fix_only_its_segment_is_encoded_again(shot: Shot) -> None
 
 
 @pytest.mark.each_wheel
-async def test_a_joined_preview_has_the_scenes_sound(shot: Shot, forked: BlenderProgram) -> None:
-    await asyncio.to_thread(make, forked, shot.root, "make_film")
+async def test_a_joined_preview_has_the_scenes_sound(
+    shot: Shot, forked_embedded: BlenderProgram
+) -> None:
+    await asyncio.to_thread(make, forked_embedded, shot.root, "make_film")
     assert await shot.make_preview(sound=True) == ["Encoding 3 of the video's 3 segments"]
     assert shot.shown() == FRAMES
     assert [one["codec_name"] for one in streams_of(shot.video)] == ["h264", "aac"]
     assert loud_from(shot.video) == pytest.approx(0.5, abs=0.05)
+
+
+def test_blender_encodes_segments_only_of_pictures_that_tell_their_pixels_shape(
+    tmp_path: Path,
+) -> None:
+    for name in ("frame.png", "frame.jpg"):
+        picture(tmp_path / name, 1)
+    blender = encoders.Blender((), (5, 2, 0), Fraction(24))
+    assert segments.segment_length(str(tmp_path / "frame.png"), blender)
+    assert segments.segment_length(str(tmp_path / "frame.jpg"), blender) is None
 
 
 async def test_frames_of_two_sizes_make_a_video_in_one_piece(tmp_path: Path) -> None:
