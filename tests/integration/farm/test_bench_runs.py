@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.bench.everyday import __main__ as everyday
+from tests.bench.everyday.project import Size
 from tests.integration.farm.running import run_module
 
 pytestmark = pytest.mark.usefixtures("forked_nodes")
@@ -40,3 +42,10 @@ def test_the_benchmark_of_idle_nodes_shows_what_they_use() -> None:
     quick = ("--starts", "1", "--nodes", "1", "--settle", "0", "--seconds", "1")
     output = run_module("tests.bench.idle", *quick)
     assert "1 in the farm" in output
+
+
+def test_the_benchmark_of_everyday_actions_lists_the_slowest_first() -> None:
+    times = everyday.measure(Size().times(0.02), ["library"], rest_s=0)
+    large_s = [*map(float, everyday.table(times, times).columns[3].cells)]
+    assert len(large_s) > 10
+    assert large_s == sorted(large_s, reverse=True)
