@@ -33,7 +33,7 @@ class Blender:
         self._case, self._slowness = case, slowness
         self.costs = Costs()
         self._saving = SavingCost(self.costs)
-        self._budget = KeyBudget(len(case.frames), self.costs)
+        self._budget = KeyBudget(len(case.frames), self.costs, stepped_share=case.stepped_share)
         self._equal = EqualFrames(case.frames)
         self._pictures: set[int] = set()
         self._call: tuple[bool, bool] | None = None  # whether it finishes again, and saves passes

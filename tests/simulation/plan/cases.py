@@ -58,6 +58,10 @@ class Case:
     def key_s(self) -> float:
         return 0.01
 
+    @property
+    def stepped_share(self) -> float:
+        return 0.5 if self.kind == "twos" else 0.0
+
     def picture_of(self, frame: int) -> int:
         pictures = {"twos": (frame - 1) // 2, "loop": (frame - 1) % LOOP, "still": 0}
         return pictures.get(self.kind, frame)

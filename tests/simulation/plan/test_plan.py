@@ -5,7 +5,7 @@ import pytest
 from flamenco_p2p.in_blender.costs import Costs
 from flamenco_p2p.in_blender.raw_passes.saving_cost import SavingCost
 from flamenco_p2p.rules.plan import choice, pace
-from tests.simulation.plan.cases import Case, Machine, case_of
+from tests.simulation.plan.cases import OPENING_S, Case, Machine, case_of
 from tests.simulation.plan.farm import render
 
 HEAVY_SET = Case("plain", 240, frame_s=0.1, set_s=10, passes_share=0.05)
@@ -22,6 +22,13 @@ async def test_a_job_ends_within_its_limit(case, tmp_path):
 async def test_a_lone_blender_never_goes_back(kind, tmp_path):
     outcome = await render(Case(kind, 240, 0.5, 10, passes_share=0.05), tmp_path)
     assert outcome.jumps_back == 0
+
+
+@pytest.mark.parametrize("length", [48, 96])
+async def test_a_heavy_set_on_twos_saves_a_third_of_its_time(length, tmp_path):
+    case = Case("twos", length, frame_s=1.5, set_s=2)
+    every_frame_s = OPENING_S + case.set_s + length * case.frame_s
+    assert (await render(case, tmp_path)).seconds <= 0.65 * every_frame_s
 
 
 def count_every_frame_as_steady(patch):
