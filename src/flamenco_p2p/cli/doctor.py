@@ -66,8 +66,8 @@ from flamenco_p2p.system.firewall.reading import active_firewalls, adapters_in_u
 from flamenco_p2p.system.sockets import udp_socket
 from flamenco_p2p.system.tools import output_of, text_of
 from flamenco_p2p.wire.farm_info import Cluster, ClusterNode
-from flamenco_p2p.worker.blender.card_use import with_usable_cards
-from flamenco_p2p.worker.blender.devices import with_known_devices
+from flamenco_p2p.worker.blender.card_use import is_kept_from_drawing, with_usable_cards
+from flamenco_p2p.worker.blender.devices import with_known_devices, with_known_drawing_setups
 from flamenco_p2p.worker.programs import find_programs, format_version
 
 ANSWER_TIMEOUT_S: Final = 5.0
@@ -182,9 +182,14 @@ async def _with_blenders(facts: DoctorFacts, target: TargetNode) -> DoctorFacts:
     settings = await asyncio.to_thread(load_config, target.data_dir, {}, {})
     copies = await asyncio.to_thread(CopyFolder(target.data_dir).blenders)
     programs = await with_known_devices(await find_programs((*settings.config.blenders, *copies)))
+    programs = await asyncio.to_thread(with_known_drawing_setups, programs)
     programs = with_usable_cards(programs, settings.config.unused_cards)
     blenders = tuple(
-        BlenderDevices(version=format_version(one.version), devices=one.devices)
+        BlenderDevices(
+            version=format_version(one.version),
+            devices=one.devices,
+            is_kept_from_drawing=is_kept_from_drawing(one),
+        )
         for one in programs.blenders
         if one.devices is not None
     )

@@ -45,6 +45,9 @@ CLOCK_PROBLEM_S: Final = 300.0
 _DRIVER_REMEDY: Final = (
     "Update or install the graphics driver, then restart the machine: Blender is then asked again."
 )
+_CARD_REMEDY: Final = (
+    "To render EEVEE here, tick “Render with” for that card on this machine's page."
+)
 RECENTLY_SEEN_S: Final = 60.0  # A machine that was seen within this time is probably still on.
 
 
@@ -64,6 +67,7 @@ class DataDisk(Struct, frozen=True, kw_only=True):
 class BlenderDevices(Struct, frozen=True, kw_only=True):
     version: str
     devices: RenderDevices
+    is_kept_from_drawing: bool = False  # Its card is among the machine's `unused_cards`.
 
 
 class OwnNode(Struct, frozen=True, kw_only=True):
@@ -246,9 +250,8 @@ def _check_rendering(facts: DoctorFacts) -> Iterator[Finding]:
         if devices.problem:
             yield Finding("rendering", "warning", f"{name}: {devices.problem}", _DRIVER_REMEDY)
         elif devices.eevee is Drawing.IMPOSSIBLE:
-            yield Finding(
-                "rendering", "warning", f"{name}: {describe_eevee(devices)}", _DRIVER_REMEDY
-            )
+            remedy = _CARD_REMEDY if blender.is_kept_from_drawing else _DRIVER_REMEDY
+            yield Finding("rendering", "warning", f"{name}: {describe_eevee(devices)}", remedy)
         text = f"{name} renders with: {describe_cycles(devices)}. {describe_eevee(devices)}"
         if missing := [one for one in (CYCLES, DENOISER) if one in devices.missing_features]:
             text += f" It lacks {feature_names(missing)}; Blender from blender.org has it."

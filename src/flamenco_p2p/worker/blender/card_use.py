@@ -39,6 +39,13 @@ def with_usable_cards(programs: Programs, unused: Collection[str] | None = None)
     return structs.replace(programs, blenders=blenders, unused_cards=unused)
 
 
+def is_kept_from_drawing(blender: BlenderProgram) -> bool:
+    """Return whether a Blender could render with EEVEE, were its card not kept out of the farm."""
+    if blender.answer is None or blender.devices is None:
+        return False
+    return blender.devices.eevee is not blender.answer.devices.eevee
+
+
 def _with_drawing(blender: BlenderProgram, unused: Collection[str]) -> BlenderProgram:
     if blender.drawing is None:
         return blender

@@ -122,6 +122,17 @@ async def ask_for_devices(programs: Programs) -> Programs:
     return _with_answers(programs, answers)
 
 
+def with_known_drawing_setups(programs: Programs) -> Programs:
+    """Add the back ends and cards for drawing that the cache has. Blocks briefly."""
+
+    def with_setup(blender: BlenderProgram) -> BlenderProgram:
+        with suppress(OSError):  # The Blender's file is gone.
+            return structs.replace(blender, drawing=_cached_setup(_setup_file(blender), set()))
+        return blender
+
+    return structs.replace(programs, blenders=tuple(map(with_setup, programs.blenders)))
+
+
 async def with_drawing_setups(programs: Programs) -> Programs:
     """Add each Blender's back end and cards for drawing, asking anew if these have changed."""
     blenders, missing = [], {*programs.missing_cards}
@@ -239,18 +250,25 @@ async def _ask(blender: BlenderProgram, drivers: GraphicsDrivers) -> DeviceAnswe
 async def _drawing_setup(blender: BlenderProgram, missing_cards: set[str]) -> DrawingSetup:
     """Return a Blender's setup from the cache, or else ask it with its machine's preferences."""
     try:
-        drivers = await asyncio.to_thread(graphics_drivers)
-        file = (await asyncio.to_thread(_cache_file, blender, drivers)).with_suffix(".drawing")
+        file = await asyncio.to_thread(_setup_file, blender)
     except OSError:  # The Blender's file is gone.
         return DrawingSetup()
-    known = await asyncio.to_thread(read_json, file, DrawingSetup)
-    if known is not None and await asyncio.to_thread(_is_current, known, missing_cards):
+    if known := await asyncio.to_thread(_cached_setup, file, missing_cards):
         return known
     facts, _, _ = await _run((*blender.argv, "-b", *call_arguments(calls.list_drawing_setup)))
     setup = await asyncio.to_thread(_evaluate_setup, facts)
     if setup.preferences:  # A failed answer is not cached, so the node's next start asks again.
         await asyncio.to_thread(_save_in_cache, file, setup)
     return setup
+
+
+def _setup_file(blender: BlenderProgram) -> Path:
+    return _cache_file(blender, graphics_drivers()).with_suffix(".drawing")
+
+
+def _cached_setup(file: Path, missing_cards: set[str]) -> DrawingSetup | None:
+    known = read_json(file, DrawingSetup)
+    return known if _is_current(known, missing_cards) else None
 
 
 def _evaluate_setup(facts: DeviceFacts) -> DrawingSetup:
