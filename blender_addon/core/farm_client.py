@@ -294,9 +294,9 @@ class FarmClient:
             return answers.read_changed_frames(raw)
         return answers.ChangedFrames()
 
-    def expect_submission(self, blender_version: Sequence[int]) -> None:
-        """Let this machine's node start a Blender for a file that is about to be saved."""
-        body = {"blendfile": "", "saved_by": blender_version[:2]}
+    def expect_submission(self, blendfile: str, saved_by: Sequence[int], *, is_fix: bool) -> None:
+        """Let this machine's node start Blenders for a file that is about to be saved."""
+        body = {"blendfile": blendfile, "saved_by": saved_by[:2], "changed_frames": is_fix}
         with suppress(FarmError):  # This only saves time.
             self._json("POST", f"{_P2P}/expected-submissions", body)
 

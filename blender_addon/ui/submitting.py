@@ -202,7 +202,10 @@ class FLAMENCO_P2P_OT_submit_job(bpy.types.Operator):
                 )
             else:
                 if current.client.node.is_here and not self.paused:
-                    expect = partial(current.client.expect_submission, bpy.app.version)
+                    expect = partial(
+                        current.client.expect_submission, bpy.data.filepath, bpy.app.version,
+                        is_fix=self.changed_frames,
+                    )  # fmt: skip
                     start_thread(expect, "announces a job")
                 # Blender draws nothing while it saves. So this text is drawn first, and a timer
                 # then saves.

@@ -34,16 +34,20 @@ def announce_early(arguments: Sequence[str], data_dir: Path | None) -> None:
             if word.lower().endswith(".blend") and "=" not in word:
                 folders = [data_folder_in(data_dir)] if data_dir else usual_folders(os.environ)
                 if running := next(filter(read_address, folders), None):
-                    _announce(running, Path(word))
+                    _announce(running, Path(word), changed_frames="--changed-frames" in arguments)
                 return
 
 
-def _announce(data_dir: Path, blendfile: Path) -> None:
+def _announce(data_dir: Path, blendfile: Path, *, changed_frames: bool) -> None:
     """Send an `ExpectedSubmission` without the client, whose import Blender's start overlaps."""
     if not (address := read_address(data_dir)) or not (token := read_token(data_dir)):
         return
     with suppress(OSError, ValueError, HTTPException):  # the submission itself reports problems
-        expected = {"blendfile": str(blendfile.absolute()), "only_blender": True}
+        expected = {
+            "blendfile": str(blendfile.absolute()),
+            "only_blender": True,
+            "changed_frames": changed_frames,
+        }
         body = json.dumps(expected, ensure_ascii=False).encode()
         headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
         with closing(HTTPConnection(urlsplit(address).netloc, timeout=_LIMIT_S)) as connection:

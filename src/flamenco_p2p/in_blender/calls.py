@@ -164,7 +164,7 @@ def write_used_addons(answer_path: str) -> None:
 
 
 def write_shot_keys(request_path: str) -> None:
-    """Make keys of the open file's frames, and end; see `protocol/shot_keys`."""
+    """Wait for a request, make keys of its frames, and end; see `protocol/shot_keys`."""
     from .submission import shot_keys
 
     shot_keys.answer_and_end(request_path)

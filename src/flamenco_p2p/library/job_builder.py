@@ -198,8 +198,9 @@ async def scene_in_blender(
         is_shipped = request.job_type in (DEFAULT_JOB_TYPE, IMAGE_JOB_TYPE)
         reader = blender.argv if is_shipped and not any(map(os.getenv, COLOUR_VARIABLES)) else ()
         ask_node = await announce_submission(  # the node keeps the early scan of only one file
-            node, scene.path, request.way, reader, only_blender=bool(request.blenders)
-        )
+            node, scene.path, request.way, reader,
+            only_blender=bool(request.blenders), changed_frames=request.changed_frames,
+        )  # fmt: skip
     opened = request.blenders.opened_scene if request.blenders else job_settings.opened_scene
     async with opened(blender.argv, scene.path, ask_node) as open_scene:
         yield open_scene
@@ -294,6 +295,7 @@ async def announce_submission(
     blender: Sequence[str] = (),
     *,
     only_blender: bool = False,
+    changed_frames: bool = False,
 ) -> AskNode | None:
     """Announce a submission, if a node runs on this machine.
 
@@ -304,8 +306,9 @@ async def announce_submission(
             size = (await drives.run(blendfile, blendfile.stat)).st_size
             blender = tuple(blender) if size <= _LARGEST_BYTES else ()
             expected = ExpectedSubmission(
-                blendfile=str(blendfile), way=way, blender=blender, only_blender=only_blender
-            )
+                blendfile=str(blendfile), way=way, blender=blender, only_blender=only_blender,
+                changed_frames=changed_frames,
+            )  # fmt: skip
             async with asyncio.timeout(_ANNOUNCEMENT_LIMIT_S), target.connect() as farm:
                 reply = await farm.send(routes.EXPECT_SUBMISSION, body=expected, token=token)
             if reply.answer.status == HTTPStatus.ACCEPTED:

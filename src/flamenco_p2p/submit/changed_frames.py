@@ -174,9 +174,8 @@ async def by_keys(
 
     Raises `FarmError`.
     """
-    wanted, find_blender = submitted.wanted, context.blender_for_keys
-    program = await find_blender(wanted.blender_path, submitted.saved_by) if find_blender else ()
-    blender = KeyBlender(program, context)
+    wanted = submitted.wanted
+    blender = await KeyBlender.find(context, wanted.blender_path, submitted.saved_by)
     files = files_of_new(wanted, submitted.job, has_store=blender.opens_stored_files)
     async with FarmClient(context.url()) as farm:
         sources = JobSources(context.sources or context.folder, context.digests)

@@ -36,6 +36,7 @@ from flamenco_p2p.rules.files.transfer_mode import (
 from flamenco_p2p.store.local.digests import DigestCache
 from flamenco_p2p.submit.blend.scan_messages import ANY_JOB, NeededFile
 from flamenco_p2p.submit.file_upload import FileUpload, OnStored, Progress
+from flamenco_p2p.submit.keys.spare_blenders import SpareBlenders
 from flamenco_p2p.submit.upload_targets import UploadTarget
 
 HeadStart = Callable[[ExpectedJob], AbstractAsyncContextManager[OnStored]]
@@ -90,6 +91,7 @@ class SubmissionContext(Struct, frozen=True, kw_only=True):
     blob_path: Callable[[Blob], str] | None = None
     workspaces: Workspaces | None = None
     blender_for_keys: Callable[[str, tuple[int, int]], Awaitable[Sequence[str]]] | None = None
+    spare_blenders: SpareBlenders = msgspec.field(default_factory=SpareBlenders)
     runs_scripts: Callable[[], bool] = lambda: False
     denoises_on_gpu: Callable[[], bool] = lambda: False
     inventory_turn: asyncio.Lock = msgspec.field(default_factory=asyncio.Lock)

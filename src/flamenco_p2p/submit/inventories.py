@@ -20,6 +20,7 @@ import threading
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
+from weakref import WeakValueDictionary
 
 import msgspec
 from msgspec import structs
@@ -44,6 +45,9 @@ _FIRST_FRAMES_S: Final = 5.0
 # The child yields to renders, but must not starve: it has to read a file before the next save.
 _LOW_NICE: Final = 10
 _LOW_ON_WINDOWS: Final[int] = getattr(subprocess, "BELOW_NORMAL_PRIORITY_CLASS", 0)
+
+# A second question waits for the answer that is being made. Each lock belongs to one event loop.
+_comparing: Final = WeakValueDictionary[tuple[asyncio.AbstractEventLoop, Path], asyncio.Lock]()
 
 
 async def keep(sources: JobSources, source: JobSource, turn: asyncio.Lock | None) -> None:
@@ -106,8 +110,9 @@ async def _compare(
     contents = [{at: one.key for at, one in files.items()} for files in (order.old, new)]
     name = _hash((__version__, contents, order.frames, order.scene, order.overrides, order.addons))
     answer = sources.folder / FOLDER / name
-    if not await asyncio.to_thread(read_json, answer, SceneChanges):
-        await _run(structs.replace(order, answer=name), sources, source)
+    async with _comparing.setdefault((asyncio.get_running_loop(), answer), asyncio.Lock()):
+        if not await asyncio.to_thread(read_json, answer, SceneChanges):
+            await _run(structs.replace(order, answer=name), sources, source)
     return await asyncio.to_thread(read_json, answer, SceneChanges)
 
 

@@ -228,6 +228,7 @@ class SubmissionRun:
             self._set_state(self.state, _COMPARING)
             submitted = changed_frames.Submitted(self._request, job, scan, saved_by)
             found = await self._retry(partial(changed_frames.by_keys, context, found, submitted))
+        context.spare_blenders.dismiss()
         job.pop("keep", None)
         if found.keep:
             job["keep"], self._stale_frames = found.keep, found.stale_frames

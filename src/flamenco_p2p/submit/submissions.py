@@ -49,6 +49,8 @@ class Submissions:
         self._group: asyncio.TaskGroup | None = None
         # This is the scan that was begun for the newest announced submission, with its .blend.
         self._prepared: tuple[str, asyncio.Task[EarlyScan | None]] | None = None
+        # This prepares the search for changed frames. A submission may be announced twice.
+        self._searching: asyncio.Task[None] | None = None
 
     async def run(self) -> None:
         """Host the tasks of all submissions. Cancelling this call cancels them, too."""
@@ -102,7 +104,11 @@ class Submissions:
         """
         if self._group is not None:
             preparation = self._group.create_task(prepare(request, self.context))
-            self._prepared = request.blendfile, preparation
+            self._prepared = None if request.saved_by else (request.blendfile, preparation)
+            if request.changed_frames and (self._searching is None or self._searching.done()):
+                from flamenco_p2p.submit.keys.ahead import prepare_search
+
+                self._searching = self._group.create_task(prepare_search(request, self.context))
         if not request.blender:
             return False
         try:

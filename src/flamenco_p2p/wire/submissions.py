@@ -119,7 +119,8 @@ class ExpectedSubmission(Struct, frozen=True, kw_only=True):
 
     `blender`: the command of the Blender that should read its settings, if any. `only_blender`:
     start Blender, and leave the rest to a second announcement. `saved_by`: the version of the
-    Blender that is about to save the file, which is then not opened.
+    Blender that is about to save the file, which is then not opened. `changed_frames`: see
+    `SubmissionWanted`.
     """
 
     blendfile: str
@@ -127,6 +128,7 @@ class ExpectedSubmission(Struct, frozen=True, kw_only=True):
     blender: tuple[str, ...] = ()
     only_blender: bool = False
     saved_by: tuple[int, int] | None = None
+    changed_frames: bool = False
 
 
 class SceneQuestion(Struct, frozen=True, kw_only=True):

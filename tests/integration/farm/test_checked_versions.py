@@ -9,8 +9,9 @@ import pytest
 
 from flamenco_p2p.in_blender.check import budget
 from flamenco_p2p.in_blender.protocol.keys import KeySet
+from flamenco_p2p.submit.keys import key_blender
 from flamenco_p2p.submit.keys.key_blender import KeyBlender
-from tests.integration.farm.studio import NO_VIDEO, run_command, studio_in
+from tests.integration.farm.studio import NO_VIDEO, patiently, run_command, studio_in
 from tests.integration.farm.test_new_looks import looks as looks
 from tests.integration.farm.test_new_versions import pictures
 from tests.integration.farm.test_new_versions import versions as versions
@@ -75,6 +76,25 @@ def see_nothing(_files, frame, _keys):
 
 def see_only_the_look(files, frame, _keys):
     return KeySet(str(frame), *[f"{frame} {files.is_earlier}"] * 2)
+
+
+@pytest.mark.usefixtures("short_frames")
+def test_the_keys_of_an_announced_fix_need_no_further_blender(
+    farm, versions, tmp_path, monkeypatch
+):
+    started, run = [], key_blender.running_blender
+    monkeypatch.setattr(key_blender, "running_blender", lambda *how: started.append(1) or run(*how))
+    shot = Shot(farm, versions, tmp_path / "shot")
+    shot.render()
+    file, token = shot.folder / "shot.blend", (farm.data_dir / "token").read_text().strip()
+    click = {"blendfile": str(file), "saved_by": [5, 0], "changed_frames": True}
+    headers = {"Authorization": f"Bearer {token}"}
+    farm.ask("POST", "/api/p2p/v1/expected-submissions", click, headers=headers).says(204)
+    patiently(lambda: len(started) == 2)
+    shot.save("fixed in the NLA")
+    _, details = shot.render(CHANGED)
+    assert details["kept"]["count"] >= 17
+    assert len(started) == 2
 
 
 @pytest.mark.usefixtures("long_frames")

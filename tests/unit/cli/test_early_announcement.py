@@ -44,7 +44,13 @@ def test_the_scene_is_announced_with_its_whole_path(
     announced: list[object], tmp_path: Path, name: str
 ) -> None:
     announce_early(["submit", "--set", "library=other.blend", name, "--wait"], tmp_path)
-    assert announced == [{"blendfile": str(tmp_path / name), "only_blender": True}]
+    expected = {"blendfile": str(tmp_path / name), "only_blender": True, "changed_frames": False}
+    assert announced == [expected]
+
+
+def test_a_search_for_changed_frames_is_announced(announced: list[object], tmp_path: Path) -> None:
+    announce_early(["submit", "shot.blend", "--changed-frames"], tmp_path)
+    assert announced[0]["changed_frames"]
 
 
 @pytest.mark.posix

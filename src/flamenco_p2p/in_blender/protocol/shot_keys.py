@@ -9,10 +9,13 @@ from .frame_inputs import InputLine
 from .keys import KeySet
 from .miniatures import MiniatureRequest
 
+LONGEST_WAIT_S = 60.0  # for the request, by a Blender that was started ahead of it
+
 
 class KeyRequest(TypedDict):
-    """The frames, and the settings with which a job renders the open file."""
+    """The frames, and the settings with which a job renders the file."""
 
+    opening: Sequence[str]  # the arguments that open the file, unless it is open already
     frames: Sequence[int]
     limit_s: float  # later frames get no key
     is_earlier: bool  # than the version that is being submitted
@@ -44,5 +47,6 @@ class KeyAnswer(TypedDict):
     obstacle: str
     needs_earlier_frames: bool  # the obstacle is a `NeedsEarlierFrames`
     miniatures: list[int]  # the frames that have got one
+    waiting_s: float  # for the request
     working_s: float  # on the frames, without the time for opening the file
     inputs: list[InputLine]  # if the request has asked for them

@@ -22,6 +22,7 @@ from typing import Any, NoReturn
 import bpy
 
 from ..console import print_lines
+from ..scene import viewport
 from ..scripts.script_files import end_all_writes
 from . import render_calls, scene_settings
 
@@ -115,6 +116,15 @@ def _run(words: list[str]) -> int:
         return 1
     print_lines("", "Blender quit")
     return 0
+
+
+def open_for_rendering(arguments: Sequence[str], later_script: str = "") -> None:
+    """Execute the arguments that open a file, without the viewport's modifiers if possible."""
+    needs_viewport = viewport.may_read_geometry([*arguments, later_script])
+    with viewport.without_modifiers(
+        lambda: not needs_viewport and viewport.pictures_ignore_viewport()
+    ):
+        CommandLine(arguments).run()
 
 
 class CommandLineError(Exception):

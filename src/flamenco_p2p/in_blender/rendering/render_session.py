@@ -28,12 +28,11 @@ from ..protocol import lines
 from ..protocol.frames import HoldRequest, ImageRequest, RenderRequest, SceneRequest
 from ..protocol.shared_files import FileVersion
 from ..ranges.range_rendering import ImageSession
-from ..scene import viewport
 from ..scripts.script_files import watched_files
 from ..scripts.script_memory import is_of_addon
 from . import open_animation
 from .batches import Batch
-from .command_line import CommandLine
+from .command_line import open_for_rendering
 from .frame_sequence import FrameSequence
 from .missing_images import reporting_sequence_gaps
 from .progress import print_progress
@@ -417,11 +416,7 @@ def _claims_files(scene: Any) -> bool:
 
 def _open(arguments: Sequence[str]) -> None:
     """Execute the arguments that open the file and set it up."""
-    needs_viewport = viewport.may_read_geometry(arguments)
-    with viewport.without_modifiers(
-        lambda: not needs_viewport and viewport.pictures_ignore_viewport()
-    ):
-        CommandLine(arguments).run()
+    open_for_rendering(arguments)
     print_lines(lines.FILE_IS_OPEN)
 
 

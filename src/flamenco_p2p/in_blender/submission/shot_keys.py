@@ -20,16 +20,23 @@ from ..keys.key_pass import key_maker, make_keys
 from ..overrides import enforcement
 from ..protocol.keys import NeedsEarlierFrames, NoKeys
 from ..protocol.miniatures import Miniature, MiniatureRequest, write_miniature
-from ..protocol.shot_keys import KeyAnswer, KeyRequest, PixelFormat
+from ..protocol.shot_keys import LONGEST_WAIT_S, KeyAnswer, KeyRequest, PixelFormat
 from ..raw_passes.limits import why_no_passes
+from ..rendering.command_line import open_for_rendering
 from ..rendering.scene_settings import set_format
 from ..scene.stamps import frame_stamps
+
+_POLL_S = 0.01
 
 
 def answer_and_end(request_path: str) -> None:
     """Write the answer to a request, and end Blender without the time for freeing the scene."""
-    request: KeyRequest = json.loads(Path(request_path).read_bytes())
     _end_with_submission()
+    began_s = time.perf_counter()
+    request = _await_request(Path(request_path))
+    waiting_s = time.perf_counter() - began_s
+    if request["opening"]:
+        open_for_rendering(request["opening"], later_script=request["overrides"])
     answer = KeyAnswer(
         maker=key_maker(),
         keys={},
@@ -39,6 +46,7 @@ def answer_and_end(request_path: str) -> None:
         obstacle="",
         needs_earlier_frames=False,
         miniatures=[],
+        waiting_s=waiting_s,
         working_s=0.0,
         inputs=[],
     )
@@ -56,6 +64,19 @@ def answer_and_end(request_path: str) -> None:
         answer["needs_earlier_frames"] = isinstance(obstacle, NeedsEarlierFrames)
     Path(request["answer_path"]).write_text(json.dumps(answer), encoding="ascii")
     os._exit(0)
+
+
+def _await_request(path: Path) -> KeyRequest:
+    """Return the request once its file is complete. Stdin may not reach this process."""
+    end_s = time.monotonic() + LONGEST_WAIT_S
+    while True:
+        is_late = time.monotonic() > end_s
+        with suppress(OSError, ValueError):
+            request: KeyRequest = json.loads(path.read_bytes())
+            return request
+        if is_late:
+            os._exit(1)
+        time.sleep(_POLL_S)
 
 
 def _add_keys(answer: KeyAnswer, scene: Any, request: KeyRequest) -> None:

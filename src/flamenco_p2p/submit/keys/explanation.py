@@ -276,11 +276,11 @@ class FrameQuestion:
         """
         job = await self._comparison.farm.call(routes.FETCH_JOB, self._source.job_id)
         need = parse_need(job.blender) if job.blender else None
-        find = self._context.blender_for_keys
         saved_by = (need.major, need.minor) if need else (0, 0)
-        if not (program := await find(self._source.wanted.blender_path, saved_by) if find else ()):
+        blender = await KeyBlender.find(self._context, self._source.wanted.blender_path, saved_by)
+        if blender.is_missing:
             raise _NoInputs("This machine has no Blender 4.5 or newer that can open the file.")
-        return KeyBlender(program, self._context)
+        return blender
 
     async def _title(self, source: JobSource) -> str:
         return f"“{await self._comparison.title(source.job_id)}”"
