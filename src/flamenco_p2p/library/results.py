@@ -8,15 +8,11 @@ downloaded earlier are replaced.
 from __future__ import annotations
 
 import asyncio
-import math
 import time
-from collections import Counter
 from collections.abc import Callable, Mapping
 from contextlib import aclosing, closing, suppress
-from functools import partial
-from http import HTTPStatus
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 
 from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import as_record
@@ -25,28 +21,20 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.config import os_name
 from flamenco_p2p.data_folder import cache_folder
 from flamenco_p2p.farm.errors import FarmError, Refused
-from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, parse_id
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.files.output_folder import (
-    DeliveryRecords,
-    deliver_file,
-    find_delivered,
-    find_equal_picture,
-    flush_folders,
     folder_of_frames,
 )
+from flamenco_p2p.library.download import Download, FetchCount
 from flamenco_p2p.library.members import NO_NODE_NOTICE
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.submit.following import FINAL_STATUSES
-from flamenco_p2p.system import drives
-from flamenco_p2p.system.disk import PIECE_BYTES, delete_file, lock, unlock, unused_path
+from flamenco_p2p.system.disk import lock, unlock
 from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire.files import transferred_files as wire
 from flamenco_p2p.wire.jobs import Job
 
-_MOST_TRIES: Final = 2  # for files of the same machines that are off: each try takes seconds
 _RESULTS_TO_LOCATE: Final = 500
 _FIRST_POLL_S: Final = 0.05  # the last frame is usually on its way already
 _POLL_INTERVAL_S: Final = 0.5
@@ -110,11 +98,6 @@ async def result_folder(farm: FarmClient, job: str, output: str, expected: str) 
     return folder_of_frames(paths, output, expected, os_name())
 
 
-class FetchCount(NamedTuple):
-    files: int = 0  # results in the folder
-    new: int = 0  # those of them that were downloaded now
-
-
 async def fetch_job(
     farm: FarmClient,
     job: Job,
@@ -162,41 +145,13 @@ async def fetch_results(
             newest[output.path] = output
         if not output.home:
             undelivered[output.task_id] = output.epoch
-    count, unavailable = FetchCount(), Counter[frozenset[str]]()  # by who has the files
-    first: FarmSaid | None = None
     with closing(await asyncio.to_thread(download_history)) as records:
         of_job = records.deliveries_of(JobId(parse_id(job) or b""))
-        for output in newest.values():
-            is_out_of_reach = unavailable[holders := frozenset(output.holders)] >= _MOST_TRIES
-            if is_out_of_reach and not await drives.run(folder, _is_in, folder, output):
-                continue
-            try:
-                path, is_new = await _fetch_file(farm, output, folder, of_job, say)
-            except FarmSaid as error:
-                if error.answered != HTTPStatus.SERVICE_UNAVAILABLE:
-                    raise
-                unavailable[holders] += 1
-                first = first or error
-                continue
-            count = FetchCount(count.files + 1, count.new + is_new)
-            on_progress(count, path)
-    if first:
-        raise _incomplete(count.files, len(newest), first)
+        count = await Download(farm, folder, of_job, on_progress, say).run([*newest.values()])
     if release_copies and undelivered:
         with suppress(FarmError):  # the next download reports it again
             await _report_delivered(farm, job, undelivered)
     return count
-
-
-def _is_in(folder: Path, output: wire.MadeFile) -> bool:
-    return bool(find_delivered(folder, output.path, Blob(output.sha, output.size), os_name()))
-
-
-def _incomplete(fetched: int, total: int, first: FarmSaid) -> FarmSaid:
-    text = f"Fetched {fetched:,} of {count_noun(total, 'file')}."
-    if total - fetched > 1:
-        text += f" {total - fetched:,} are missing, for example:"
-    return FarmSaid(first.answered, f"{text} {first.message}")
 
 
 def download_history() -> OutputFolders:
@@ -223,38 +178,6 @@ async def _report_delivered(farm: FarmClient, job: str, tasks: Mapping[str, int]
     for start in range(0, len(delivered), wire.MAX_AT_ONCE):
         part = delivered[start : start + wire.MAX_AT_ONCE]
         await farm.tell_holdings(wire.Holdings(node=node, held=part))
-
-
-async def _fetch_file(
-    farm: FarmClient, output: wire.MadeFile, folder: Path, records: DeliveryRecords, say: Say
-) -> tuple[Path, bool]:
-    """Download a file to a folder unless it is there; return its path, and whether it is new."""
-    path, blob, platform = output.path, Blob(output.sha, output.size), os_name()
-    if found := await drives.run(folder, find_delivered, folder, path, blob, platform):
-        return found, False
-    await drives.run(folder, partial(folder.mkdir, parents=True, exist_ok=True))
-    download = unused_path(folder, ".flamenco-p2p-")
-    file, pieces = await drives.run(folder, lambda: download.open("xb")), bytearray()
-    try:
-        async for piece in farm.download(output.url):
-            pieces += piece
-            if len(pieces) >= PIECE_BYTES:
-                await drives.run(folder, partial(file.write, pieces))
-                pieces.clear()
-        await drives.run(folder, partial(file.write, pieces))
-        await drives.run(folder, file.close, step_s=math.inf)  # Windows does not open a file twice
-        if same := await drives.run(folder, find_equal_picture, folder, path, file.name, platform):
-            return same, False  # it may have metadata that somebody has added
-        saved = await drives.run(
-            folder, deliver_file, folder, path, blob, file.name, records, platform
-        )
-        await drives.run(folder, flush_folders, folder, [saved])
-    finally:
-        await drives.run(folder, file.close)
-        await drives.run(folder, delete_file, file.name)
-    if saved.is_renamed:
-        say(f"Another file “{path}” exists, so the result is saved as {saved.path.name}")
-    return saved.path, True
 
 
 async def read_log(farm: FarmClient, task: str) -> str:

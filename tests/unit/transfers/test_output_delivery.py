@@ -14,8 +14,11 @@ from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.files.output_folder import DeliveredFile, deliver_file
-from flamenco_p2p.library import results
-from flamenco_p2p.library.results import FetchCount, fetch_results
+from flamenco_p2p.library import download, results
+from flamenco_p2p.library.download import FetchCount
+from flamenco_p2p.library.results import fetch_results
+from flamenco_p2p.system import drives
+from flamenco_p2p.system.disk import PIECE_BYTES
 from tests.unit.manager.small_farm import SmallFarm
 from tests.unit.transfers.farm_with_transfers import Member
 
@@ -74,7 +77,7 @@ async def test_a_fetched_file_is_closed_before_it_is_read(
         assert source not in {str(one.resolve()) for one in Path("/proc/self/fd").iterdir()}
         return deliver_file(folder, path, blob, source, *more)
 
-    monkeypatch.setattr(results, "deliver_file", put)
+    monkeypatch.setattr(download, "deliver_file", put)
     anna, bert, carl = trio
     job = await anna.submit(has_output_folder=False)
     await bert.render(one=b"1")
@@ -108,3 +111,32 @@ async def test_a_result_with_an_alternative_name_is_not_fetched_again(
     assert await fetch_from(bert, job, folder) == FetchCount(1, 1)
     assert await fetch_from(bert, job, folder) == FetchCount(1, 0)
     assert await content(folder) == {"one.png": b"mine", "one (farm).png": b"1"}
+
+
+async def test_a_small_result_takes_one_call_to_the_folder(
+    trio: list[Member], folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, bert, _ = trio
+    job = await anna.submit(has_output_folder=False)
+    frames = {f"frame{number}": bytes([number]) for number in range(10)}
+    await bert.render(**frames)
+    places, run = [], drives.run
+    monkeypatch.setattr(drives, "run", lambda at, *a, **k: places.append(at) or run(at, *a, **k))
+    assert await fetch_from(bert, job, folder) == FetchCount(10, 10)
+    assert await content(folder) == {f"{name}.png": one for name, one in frames.items()}
+    assert places.count(folder) < 2 * len(frames)
+
+
+async def test_a_failed_download_leaves_no_hidden_file(
+    trio: list[Member], folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(*_: object) -> DeliveredFile:
+        raise PermissionError
+
+    anna, bert, _ = trio
+    job = await anna.submit(has_output_folder=False)
+    await bert.render(one=b"1", two=bytes(2 * PIECE_BYTES))
+    monkeypatch.setattr(download, "deliver_file", refuse)
+    with pytest.raises(PermissionError):
+        await fetch_from(bert, job, folder)
+    assert await content(folder) == {}

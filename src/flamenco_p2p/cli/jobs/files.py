@@ -23,7 +23,8 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.library import lookup
-from flamenco_p2p.library.results import FetchCount, fetch_job
+from flamenco_p2p.library.download import FetchCount
+from flamenco_p2p.library.results import fetch_job
 from flamenco_p2p.rules.files.file_names import safe_checkout_path
 from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.submit.variants import download_folders
