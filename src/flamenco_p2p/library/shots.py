@@ -18,7 +18,7 @@ from operator import methodcaller
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from flamenco_p2p import clock, routes
+from flamenco_p2p import clock
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.data_folder import cache_folder
@@ -201,7 +201,7 @@ class Shots:
                 shot.libraries = {path_key(one) for job in shot.current for one in job.libraries}
                 for job in shot.current:
                     shot.reads |= read_names((file.path for file, _ in job.files), job.searches)
-                    view = view_of(await farm.call(routes.FETCH_JOB_DETAILS, job.job_id))
+                    view = view_of(await comparison.details(job.job_id))
                     for notice in (one for one in view.notices if one.code in _LACKS_FILE):
                         self._lacking.setdefault(notice.details, []).append(job.job["name"])
                     if view.status != "completed":

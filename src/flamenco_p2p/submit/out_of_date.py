@@ -47,11 +47,13 @@ from flamenco_p2p.submit.blend.inventory_messages import SceneChanges
 from flamenco_p2p.submit.blend.paths import files_below
 from flamenco_p2p.submit.blend.searches import changed_reads, new_files, path_key
 from flamenco_p2p.submit.context import awaited_ids
-from flamenco_p2p.submit.file_upload import changed_ms, is_settled, present_version
+from flamenco_p2p.submit.file_upload import present_version
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
 from flamenco_p2p.submit.new_job import default_output_root
+from flamenco_p2p.submit.present_files import PresentFiles
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.files.transferred_files import MadeFile
+from flamenco_p2p.wire.job_reports import JobDetails
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.shots import ShotsWanted
@@ -131,6 +133,11 @@ class Comparison:
     _jobs: dict[str, Job | None] = field(default_factory=dict)
     _finished: dict[str, FinishedFrames] = field(default_factory=dict)
     _changes: dict[tuple[str, str], FileChanges] = field(default_factory=dict)
+    _details: dict[str, JobDetails] = field(default_factory=dict)
+    _files: PresentFiles = field(init=False)
+
+    def __post_init__(self) -> None:
+        self._files = PresentFiles(self.sources)
 
     async def of_file(self, path: Path, wanted: Recipe, job_type: AvailableJobType) -> Verdict:
         """Decide which of the jobs that a request would make from a .blend are out of date.
@@ -184,7 +191,7 @@ class Comparison:
         return None
 
     async def _has_same_scene(self, source: JobSource) -> bool:
-        changes = (self._change(source, *one) for one in source.blends.values())
+        changes = (self._files.change(source, *one) for one in source.blends.values())
         if not await drives.run(source.wanted.blendfile, any, changes, step_s=math.inf):
             return True
         scene = await inventories.compare(self.sources, source)
@@ -244,7 +251,7 @@ class Comparison:
         """Return the frames that a job has kept despite a change, and has not rendered since."""
         if not source.stale_frames or await self.status(source.job_id) == "deleted":
             return set()
-        kept = (await self.farm.call(routes.FETCH_JOB_DETAILS, source.job_id)).kept
+        kept = (await self.details(source.job_id)).kept
         return {*parse_frames(source.stale_frames)} & {*listed_frames(kept.frames if kept else "")}
 
     async def changes(self, source: JobSource, later: JobSource | None = None) -> FileChanges:
@@ -270,8 +277,14 @@ class Comparison:
 
     async def changed_files(self, source: JobSource) -> Collection[str]:
         """Return the paths of a job's files that are changed, gone or new at this moment."""
+        self._files = PresentFiles(self.sources)
         _, files = await self._changed_inputs(source, None)
         return files.keys()
+
+    async def details(self, job_id: str) -> JobDetails:
+        if job_id not in self._details:
+            self._details[job_id] = await self.farm.call(routes.FETCH_JOB_DETAILS, job_id)
+        return self._details[job_id]
 
     async def finished_frames(self, job_id: str) -> FinishedFrames:
         if job_id not in self._finished:
@@ -310,7 +323,7 @@ class Comparison:
             reads = (await self.farm.call(routes.FETCH_JOB_READS, source.job_id)).reads
         compare = partial(self._changed_files, source, awaited, later, reads)
         changed = await drives.run(source.wanted.blendfile, compare, step_s=math.inf)
-        if changed and source.output:
+        if source.output and any(one.startswith(path_key(source.output)) for one in changed):
             # The job's own results, such as a video in a copied folder, are no changed inputs.
             with suppress_status(404):
                 async for made in self.farm.job_outputs(source.job_id):
@@ -407,7 +420,7 @@ class Comparison:
         # If the names of the overrides differ here, then only by overrides that affect no picture.
         if job.overrides.keys() != source.overrides.keys():
             return ""
-        details = await self.farm.call(routes.FETCH_JOB_DETAILS, job.id)
+        details = await self.details(job.id)
         return "frames were rendered with other overrides" if details.earlier_results else ""
 
     async def other_frames(self, source: JobSource, earlier: Sequence[JobSource]) -> list[str]:
@@ -514,7 +527,8 @@ class Comparison:
         reads: Sequence[Read],
     ) -> dict[str, str]:
         """Map the `path_key` of each changed, missing or new file to a phrase. Blocks."""
-        changes = {os.fsdecode(one[0].path): self._change(source, *one) for one in source.files}
+        change_of = partial(self._files.change, source)
+        changes = {os.fsdecode(file.path): change_of(file, sha) for file, sha in source.files}
         folders = _result_folders(source)
         makers = (one.job["settings"] for one in (source, later) if one)
         own = {path_key(path) for settings in makers for path in fixed_outputs(settings)}
@@ -559,18 +573,6 @@ class Comparison:
             or self.sources.digest(now) == one.sha
             for one in versions
             if one.size == now.size and one.at / 1000 <= awaited.until_s
-        )
-
-    def _change(self, source: JobSource, file: FileVersion, sha: str) -> str:
-        try:
-            now = present_version(file.path)
-            is_untouched = changed_ms(file) <= source.scanned_ms
-        except OSError:
-            return "is gone"
-        if now == file and (not sha or (is_untouched and is_settled(file, source.scanned_ms))):
-            return ""
-        return (
-            "" if sha and now.size == file.size and self.sources.digest(now) == sha else "changed"
         )
 
 

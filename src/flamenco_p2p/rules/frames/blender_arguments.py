@@ -130,7 +130,11 @@ def render_commands_of_task(commands: bytes) -> Iterator[FileRenderCommand]:
 
 def frames_of_task(commands: bytes) -> str:
     """Return the frames that a task's commands render, as text; "" if none are known."""
-    frames = {frame for one in render_commands_of_task(commands) for frame in one.command.frames}
+    return _frames_text(render_commands_of_task(commands))
+
+
+def _frames_text(commands: Iterable[FileRenderCommand]) -> str:
+    frames = {frame for one in commands for frame in one.command.frames}
     return str(next(iter(frames))) if len(frames) == 1 else format_frames(frames)
 
 
@@ -145,9 +149,10 @@ class FrameNames(NamedTuple):
 
     @classmethod
     def of_task(cls, commands: bytes) -> FrameNames:
-        paths = (one.command.options.get("output") for one in render_commands_of_task(commands))
+        parsed = [*render_commands_of_task(commands)]
+        paths = (one.command.options.get("output") for one in parsed)
         names = (re.split(r"[/\\]", IMAGE_EXTENSION.sub("", path))[-1] for path in paths if path)
-        return cls(frames_of_task(commands), tuple(names))
+        return cls(_frames_text(parsed), tuple(names))
 
     def frame_in_path(self, path: str) -> int | None:
         return self.frame_of(re.split(r"[/\\]", path)[-1])
