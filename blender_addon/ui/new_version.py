@@ -60,20 +60,28 @@ class NewVersion:
         if is_new := subject != self._asked:
             self._asked, self._request, self._due_s = subject, None, 0.0
             self._questions = _questions(scene)
-        if self._request is not None and self._request.done:
-            if self._request.result:
-                self._only, self._answer = self._request.result
-                self._answered = subject
-            self._request, self._due_s = None, time.monotonic() + ASK_EVERY_S
-            return True
         if self._questions and self._request is None and time.monotonic() > self._due_s:
             client, questions = session().client, self._questions
             self._request = Background("compares versions", lambda _: _ask(client, questions), None)
         return is_new
 
+    def take_answer(self):
+        """Take the node's answer if it has arrived, and return whether it has."""
+        if self._request is None or not self._request.done:
+            return False
+        if self._request.result:
+            self._only, self._answer = self._request.result
+            self._answered = self._asked
+        self._request, self._due_s = None, time.monotonic() + ASK_EVERY_S
+        return True
+
+    @property
+    def is_asking(self):
+        return self._request is not None
+
     def is_due(self, scene):
         """Return whether a question to the node is pending, or is about to be sent."""
-        return self._request is not None or self._asked != _subject(scene)
+        return self.is_asking or self._asked != _subject(scene)
 
     def offer(self, scene):
         """Return the text and the arguments of a render button that keeps unchanged frames.

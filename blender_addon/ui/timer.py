@@ -99,8 +99,15 @@ def _update():
         _check_scene(current)
         main = current.watch.view.main
         current.stale |= widgets.set_picture(main.picture if main else None)
+        busy |= _awaits_answers(current)
     _redraw(current)
     return BUSY_S if busy else VISIBLE_S if is_visible else HIDDEN_S
+
+
+def _awaits_answers(current):
+    """Return whether the panel still lacks what the node or the scene's first check will find."""
+    is_asking = current.watch.view.looking or saved_file.is_due or new_version.is_asking
+    return is_asking or not checks.is_done
 
 
 def forget_outdated_messages(current):
@@ -209,7 +216,7 @@ def _check_scene(current):
     if not windows:
         return
     scene = windows[0].scene
-    current.stale |= checks.run_slice(scene) | saved_file.update()
+    current.stale |= checks.run_slice(scene) | saved_file.update() | new_version.take_answer()
     if job_settings.current_job_type(scene) is None:
         # The job types may still be those from the cache, so wait for the farm's first answer.
         if not current.watch.view.looking:

@@ -253,6 +253,7 @@ def test_after_an_edit_the_button_keeps_the_frames_that_it_leaves_alone():
     versions, changed = module("new_version"), "Render Changed Frames"
 
     def button(start):
+        versions.new_version.take_answer()
         versions.new_version.update(scene)
         return next((one for one in panel().texts[:1] if re.fullmatch(start, one)), "")
 
@@ -399,3 +400,15 @@ def test_a_slow_scene_and_a_slow_comparison_do_not_keep_the_panel_closed():
     with patch.object(type(current.watch), "age_s", 60.0):
         assert not panels._is_complete(scene, 0.0)
         assert panels._is_complete(scene, panels.CHECKS_S + 1)
+
+
+def test_the_timer_hurries_only_while_the_panel_waits_for_answers():
+    saved_scene()
+    panel()
+    timer, watch = module("timer"), module("session").session().watch
+    watch.ended_jobs.clear()
+    with patch.object(watch, "keep_fresh"):  # its thread would outlast this test
+        timer.panel_opens()
+        assert timer._update() == timer.BUSY_S
+        until(lambda: timer.panel_drawn() or timer._update() == timer.VISIBLE_S)
+    assert module("saved_file").saved_file.preflight is not None
