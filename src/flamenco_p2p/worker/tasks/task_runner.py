@@ -169,7 +169,7 @@ class TaskRunner:
         elif not run.purpose.has_copies:
             rule.add_unsteady(blender.estimate)
         if rule.count != count:
-            log.info("from %d to %d Blenders at once, after %s", count, rule.count, run.cost)
+            log.info("Blenders at once, from now on: %d", rule.count)
 
     def _reading_pause_s(self) -> float | None:
         kept_s = LONGEST_PAUSE_S if self._jobs_kept_on_card() else None
