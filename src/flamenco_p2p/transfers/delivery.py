@@ -358,9 +358,7 @@ class Delivery(TransferPart):
                 usual.append(results)
             else:
                 groups.append([results])
-        # A group is written file by file, so the frames of one batch are spread over several.
-        size = max(1, min(GROUP_SIZE, math.ceil(len(usual) / AT_ONCE)))
-        return groups + [usual[at : at + size] for at in range(0, len(usual), size)]
+        return groups + [usual[at : at + GROUP_SIZE] for at in range(0, len(usual), GROUP_SIZE)]
 
     def _probes(self) -> set[TaskKey]:
         """Return one failed task of each job to retry early, to see if the disk works again."""
