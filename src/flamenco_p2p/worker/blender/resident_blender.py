@@ -134,6 +134,8 @@ class ResidentBlender:
             self.warnings_of_file = []
         if not self.is_open_for(setup) or self._memory.is_too_large:
             await self._close_idle()
+            # The first frame's idle cores must not include the time before the job.
+            await asyncio.to_thread(self._idle_cores.measure)
             self._memory = FrameMemory()
             self.warnings_of_file = []
         self.cost = self.estimate = self.record = None
