@@ -387,7 +387,7 @@ async def test_a_machine_says_which_driver_its_card_needs(
 ) -> None:
     (stand_in := tmp_path / "cards.py").write_text(CARDS.format(cards={"OPTIX": ["Old"]}))
     blender = replace(embedded_blender, argv=(*embedded_blender.argv, "-P", str(stand_in)))
-    found = await devices._ask(blender, GraphicsDrivers(may_render=True, identity=""))
+    found = (await devices._ask(blender, GraphicsDrivers(may_render=True, identity=""))).devices
     assert found.cards == ()
     assert re.search(r"of Old is too old .*NVIDIA driver version \d+.* Update the", found.problem)
 

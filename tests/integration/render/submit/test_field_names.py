@@ -61,7 +61,7 @@ OTHER_WORDS = {
     "file_references.py": {"custom_"},
     "render_visibility.py": {"flamenco_p2p_shown", "Input"},
     "scene_checks.py": {
-        *("cycles", "denoiser", "device", "shading_system", "use_denoising"),
+        *("cycles", "denoiser", "denoising_use_gpu", "device", "shading_system", "use_denoising"),
         *("x", "y", "sch", "min", "max"),
     },
     "simulation_zones.py": {"type", "Item_"},
