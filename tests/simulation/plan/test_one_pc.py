@@ -8,7 +8,8 @@ from flamenco_p2p.manager.work import frame_plans
 from flamenco_p2p.worker import frames_at_once
 from tests.simulation.plan.one_pc import Shot, Work, render
 
-# A character in EEVEE, as 16-bit PNG in Full HD, was measured on a real card.
+# The first shot follows a character in EEVEE on a real card, saved as 16-bit PNG in Full HD.
+# The costs of the others are assumed.
 SAVING = Shot((Work(0.05, cores=4), Work(0.03, None), Work(0.17)), frames=480)
 DENOISING = Shot((Work(0.4), Work(0.3, None), Work(1.0, cores=5), Work(0.3)), frames=60)
 BUSY_CARD = Shot((Work(0.1), Work(1.9, None)), frames=30)
@@ -42,6 +43,12 @@ async def test_two_minutes_of_frames_take_at_most_one(name, tmp_path):
 @pytest.mark.parametrize("name", NOT_DELAYED)
 async def test_further_blenders_delay_no_job(name, tmp_path):
     assert await render(NOT_DELAYED[name], tmp_path) <= limit_s(NOT_DELAYED[name])
+
+
+async def test_a_shot_that_fills_card_and_cores_in_turn_still_gains(tmp_path):
+    """The Blenders fall into step, so the card waits while all of them denoise."""
+    shot = Shot((Work(0.6), Work(1.1, None), Work(0.9, cores=16), Work(0.4)), frames=40)
+    assert await render(shot, tmp_path) <= 0.7 * shot.alone_s
 
 
 async def test_a_job_is_late_if_a_cold_blender_keeps_its_frame(tmp_path, monkeypatch):
