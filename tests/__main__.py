@@ -14,7 +14,9 @@ import time
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.tools.lanes import blenders, costs, newest_python, side_by_side, table
+from tests.support.embedded import EMBEDDED_PYTHON, USUAL_PYTHON
+from tests.support.versions import MAIN_SERIES
+from tests.tools.lanes import blenders, costs, side_by_side, table, wheels
 from tests.tools.lanes.results import Result, collecting_results, summary
 from tests.tools.lanes.running import (
     ROOT,
@@ -37,8 +39,8 @@ LINTERS = (
     ("pre-commit", "validate-config", ".pre-commit-config.yaml"),
 )
 ORDER = (
-    "farm", "windows", "network", "quick", "container", "program", "5.2", "5.3", "page", "newest",
-    "addon", "4.5", "render",
+    "farm", "windows", "network", "quick", "container", "program", "5.2", "5.3", "page", "addon",
+    "4.5", "render",
 )  # fmt: skip
 """Long lanes begin first. The last one has many short files, so all cores work to the end."""
 COSTS = ROOT / ".pytest_cache" / "costs.txt"
@@ -51,6 +53,8 @@ def main(arguments: Sequence[str]) -> int:
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # several hundred nodes start
     if "--coverage" in arguments:
         return run_with_coverage([one for one in arguments if one != "--coverage"])
+    if str(USUAL_PYTHON) == EMBEDDED_PYTHON:
+        wheels.prepare(MAIN_SERIES, blenders.FOLDER)
     lanes = [lane for one in arguments for lane in NAMES.get(one, ())]
     options = [one for one in arguments if one not in NAMES]
     if not lanes and any((ROOT / one.partition("::")[0]).exists() for one in options):
@@ -108,8 +112,6 @@ def packages_of(lane: str) -> Mapping[str, str]:
     """Return the Debian package of each program that a lane needs."""
     if lane in blenders.PARTS:
         return table.FOR_BLENDERS
-    if lane == newest_python.NAME:
-        return table.PACKAGES["render"]
     return table.FOR_WINDOWS if lane == "windows" else table.PACKAGES[lane]
 
 
@@ -123,8 +125,6 @@ def run_lane(lane: str, options: Sequence[str]) -> bool:
     with in_memory() as variables, ThreadPoolExecutor(1) as executor:
         if lane in blenders.PARTS:
             return blenders.run(lane, arguments, variables)
-        if lane == newest_python.NAME:
-            return newest_python.run(arguments, variables)
         checks = executor.submit(run_checks, {"quick": CHECKS, "page": LINTERS}.get(lane, ()))
         if lane == "quick" and in_parallel():
             compile_tests_once(variables)

@@ -16,9 +16,9 @@ import tempfile
 import time
 from pathlib import Path
 
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.bench.render import WAIT_S, pictures
 from tests.integration.farm import terminal
+from tests.support.embedded import EMBEDDED_BLENDER
 from tests.support.projects.blenders import HERE
 
 GOAL = 0.16
@@ -48,7 +48,7 @@ def main() -> None:
     parser.add_argument("--rigify", action="store_true", help="a character with motion blur")
     size = parser.parse_args()
     goal, character = (GOAL_OF_RIGIFY, ["rigify"]) if size.rigify else (GOAL, [])
-    blender = [size.blender] if size.blender else [sys.executable, EMBEDDED_SCRIPT]
+    blender = [size.blender] if size.blender else EMBEDDED_BLENDER
     terminal.LIMIT_S = WAIT_S
     with tempfile.TemporaryDirectory() as temporary:
         farm, folder = terminal.Farm(Path(temporary)), Path(temporary)

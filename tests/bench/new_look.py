@@ -16,10 +16,10 @@ import tempfile
 import time
 from pathlib import Path
 
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.bench.changed_frames import output_of, render, video
 from tests.bench.render import WAIT_S, pictures
 from tests.integration.farm import terminal
+from tests.support.embedded import EMBEDDED_BLENDER
 from tests.support.projects.blenders import HERE
 
 GOAL = 0.1
@@ -67,7 +67,7 @@ def main() -> None:
     parser.add_argument("--blender", help="5.0 or newer; default: the module bpy")
     parser.add_argument("--cost", action="store_true", help="measure the first version instead")
     size = parser.parse_args()
-    blender = [size.blender] if size.blender else [sys.executable, EMBEDDED_SCRIPT]
+    blender = [size.blender] if size.blender else EMBEDDED_BLENDER
     terminal.LIMIT_S = WAIT_S
     with tempfile.TemporaryDirectory() as temporary:
         farm, folder = terminal.Farm(Path(temporary)), Path(temporary)

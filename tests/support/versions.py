@@ -7,6 +7,9 @@ import shutil
 import subprocess
 from functools import cache
 from importlib import metadata
+from pathlib import Path
+
+from tests.support.embedded import EMBEDDED_PYTHON
 
 MAIN_SERIES = "5.2"
 """Most people have this Blender. The other series run only the tests of what differs."""
@@ -18,12 +21,19 @@ def numbers(version: str) -> tuple[int, ...]:
 
 
 @cache
+def wheel_folder() -> Path:
+    """Return the folder of the package `bpy` in the embedded Blender's Python."""
+    code = "import importlib.util as u; print(u.find_spec('bpy').origin)"
+    return Path(subprocess.check_output([EMBEDDED_PYTHON, "-c", code], text=True).strip()).parent
+
+
+@cache
 def embedded_version() -> tuple[int, ...]:
-    """Return the version of the wheel `bpy`; nothing if it is not installed."""
-    try:
-        return numbers(metadata.version("bpy"))
-    except metadata.PackageNotFoundError:
+    """Return the version of the wheel `bpy`; nothing if its Python is missing."""
+    if not Path(EMBEDDED_PYTHON).exists():
         return ()
+    (wheel,) = metadata.distributions(name="bpy", path=[str(wheel_folder().parent)])
+    return numbers(wheel.version)
 
 
 @cache

@@ -3,16 +3,14 @@
 import re
 import subprocess
 import sys
-import tomllib
 from pathlib import PurePath
 
 import pytest
 
 from downloads import conda_forge, retries
 from tests.__main__ import NAMES
-from tests.support.versions import numbers
 from tests.tools import linters
-from tests.tools.lanes import blenders, costs, newest_python, running, side_by_side, table, wheels
+from tests.tools.lanes import blenders, costs, running, side_by_side, table
 from tests.tools.lanes.results import collecting_results
 from tests.tools.lanes.running import ROOT, run_pytest
 
@@ -119,7 +117,7 @@ def test_ci_runs_the_readmes_command_and_then_all_other_lanes():
 
 
 def test_the_others_are_all_lanes_but_the_quick_one():
-    lanes = [*table.PACKAGES, *blenders.PARTS, newest_python.NAME, "windows"]
+    lanes = [*table.PACKAGES, *blenders.PARTS, "windows"]
     assert sorted(("quick", *NAMES["others"])) == sorted(lanes)
 
 
@@ -160,13 +158,6 @@ def test_new_javascript_is_linted_without_being_listed(tmp_path):
 
 def test_no_new_script_can_take_the_place_of_a_deleted_one_that_was_exempt():
     assert not [name for name in linters.older_scripts() if not (ROOT / name).exists()]
-
-
-def test_the_extra_takes_the_newest_blender_that_is_tested():
-    extra = tomllib.loads(text("pyproject.toml"))["project"]["optional-dependencies"]["embedded"]
-    ends = [numbers(end) for one in extra for end in re.findall(r"^bpy.*,<([\d.]+)", one)]
-    major, minor = max(map(numbers, wheels.SERIES))
-    assert max(ends) == (major, minor + 1)
 
 
 def test_a_broken_download_is_repeated_and_ends_without_a_traceback(monkeypatch, tmp_path):

@@ -44,6 +44,7 @@ from flamenco_p2p.wire.farm_info import Cluster
 from flamenco_p2p.worker.process import folder_of_this_process
 from flamenco_p2p.worker.programs import (
     LIBRARIES_DEBIAN,
+    PYTHON_VARIABLE,
     BlenderRequirement,
     NoBlender,
     Programs,
@@ -207,7 +208,11 @@ class DemoNode:
     ) -> Self:
         """Start or restart a node. `settings`: further environment variables."""
         data_dir = await asyncio.to_thread(data_folder_in, folder / name)
-        environ = {key: text for key, text in os.environ.items() if not key.startswith(PREFIX)}
+        environ = {
+            key: text
+            for key, text in os.environ.items()
+            if key == PYTHON_VARIABLE or not key.startswith(PREFIX)
+        }
         with await asyncio.to_thread(_open_output, data_dir) as output:
             process = await asyncio.create_subprocess_exec(
                 *program_command(),

@@ -36,12 +36,17 @@ BlenderKind = Literal["configured", "installed", "copied", "embedded"]
 FfmpegKind = Literal["installed", "copied", "embedded"]
 
 EMBEDDED_SCRIPT: Final = loader.FOLDER / "embedded_blender.py"
+PYTHON_VARIABLE: Final = "FLAMENCO_P2P_EMBEDDED_PYTHON"
 
 # A program counts as stuck after this long without using processor or disk. A new program gets more
 # time, as it waits while a virus scanner, or macOS itself, checks it.
 _NEW_IDLE_LIMIT_S: Final = 120.0
 _IDLE_LIMIT_S: Final = _NEW_IDLE_LIMIT_S if sys.platform == "darwin" else 15.0
 _ANSWER_LIMIT_S: Final = 300.0  # A first start may load about 800 MB from a slow disk.
+_PRINTS_WHEEL: Final = (
+    "import importlib.util as u, sys; s = u.find_spec('bpy');"
+    "print(s.origin if s else f'{sys.executable} has no package bpy')"
+)
 _VERSION: Final = re.compile(r"^Blender (\d+)\.(\d+)(?:\.(\d+))?")
 _ENCODER: Final = re.compile(r"^ *[VAS][.A-Z]{5} ([^ =]+) ")
 _MISSING_LIBRARY: Final = re.compile(r"(\S+): cannot open shared object file")
@@ -338,11 +343,13 @@ async def probe_blender(kind: BlenderKind, path: str) -> BlenderProgram | str:
 
 async def _embedded_blender() -> BlenderProgram | list[str] | None:
     """Return the `bpy` wheel's Blender; its output if it does not work; None without the wheel."""
-    wheel = await asyncio.to_thread(importlib.util.find_spec, "bpy")
-    if wheel is None or wheel.origin is None:
+    if not (python := os.environ.get(PYTHON_VARIABLE)):
         return None
-    argv = (sys.executable, str(EMBEDDED_SCRIPT))
-    answer = await _version_of(wheel.origin, argv)
+    found = await _program_output((python, "-c", _PRINTS_WHEEL))
+    if len(found) != 1 or not await asyncio.to_thread(os.path.isfile, found[0]):
+        return found
+    argv = (python, str(EMBEDDED_SCRIPT))
+    answer = await _version_of(found[0], argv)
     if isinstance(answer, list):
         return answer
     return BlenderProgram(answer, "embedded", argv, "embedded in this program")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import subprocess
-import sys
 import zipfile
 from pathlib import Path
 
@@ -12,6 +11,7 @@ from flamenco_p2p.distribution.archives import addon_archive
 from tests.bench.everyday.project import LATER, Project
 from tests.bench.everyday.stopwatch import Timed
 from tests.integration.farm.terminal import environment
+from tests.support.embedded import EMBEDDED_PYTHON
 
 INSIDE = Path(__file__).with_name("in_blender.py")
 NEXT = "Next action: "
@@ -25,7 +25,7 @@ def measure(project: Project, timed: Timed) -> None:
         for kind in ("config", "scripts", "extensions")
     }
     with subprocess.Popen(
-        [sys.executable, INSIDE, NEXT, project.long_shot, project.shots, LATER],
+        [EMBEDDED_PYTHON, INSIDE, NEXT, project.long_shot, project.shots, LATER],
         env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
     ) as blender:  # fmt: skip
         assert blender.stdout is not None

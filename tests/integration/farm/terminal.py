@@ -25,6 +25,7 @@ from flamenco_p2p.cli.program import program
 from tests.integration.farm.api import requests
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.running import ROOT
+from tests.support.embedded import inherited_variables
 from tests.support.forked_nodes import start_process
 
 LIMIT_S = 240  # enough for a busy machine
@@ -36,7 +37,7 @@ def command(*arguments: str) -> list[str]:
 
 
 def environment(data_dir: Path) -> dict[str, str]:
-    kept = {key: value for key, value in os.environ.items() if "FLAMENCO" not in key}
+    kept = inherited_variables()
     return {**kept, "PYTHONPATH": str(ROOT / "src"), "FLAMENCO_P2P_DATA_DIR": str(data_dir)}
 
 
@@ -112,7 +113,7 @@ class Farm:
 
     def _environment(self) -> dict[str, str | None]:
         """Return the environment of a command; None removes a variable."""
-        others = {key: None for key in os.environ if "FLAMENCO" in key}
+        others = dict.fromkeys(os.environ.keys() - inherited_variables().keys())
         return {**others, "FLAMENCO_P2P_DATA_DIR": str(self.data_dir)}
 
     @contextmanager

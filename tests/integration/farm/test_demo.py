@@ -3,25 +3,22 @@
 from __future__ import annotations
 
 import signal
-import sys
 from pathlib import Path
 
 import pytest
 
 from flamenco_p2p.cli import demo
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.integration.farm.terminal import Farm, smaller_scene
+from tests.support.embedded import EMBEDDED_BLENDER
 
 pytestmark = [pytest.mark.in_quick, pytest.mark.usefixtures("forked_bpy", "forked_nodes")]
-
-EMBEDDED = (sys.executable, str(EMBEDDED_SCRIPT))
 
 
 @pytest.mark.usefixtures("forked_own_nodes")
 def test_the_demo_finishes_without_its_manager_and_keeps_only_its_results(
     stopped: Farm, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    scene = smaller_scene(tmp_path_factory.mktemp("small"), percent=10, blender=EMBEDDED)
+    scene = smaller_scene(tmp_path_factory.mktemp("small"), percent=10, blender=EMBEDDED_BLENDER)
     monkeypatch.setattr(demo, "example_scene", lambda: scene)
     keep = stopped.folder / "kept"
     handlers = {one: signal.getsignal(one) for one in (signal.SIGINT, signal.SIGTERM)}

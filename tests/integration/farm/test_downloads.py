@@ -30,6 +30,7 @@ from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.terminal import LIMIT_S
 from tests.integration.network.lab.namespaces import in_the_machines_network
 from tests.support import blender_mirror
+from tests.support.embedded import EMBEDDED_PYTHON
 from tests.tools.lanes.running import ROOT
 from tests.trials.software.strangers import DATA_FILES, DATA_FOLDERS, Strangers
 
@@ -73,7 +74,9 @@ def program(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def blender(tmp_path: Path) -> Path:
-    (tmp_path / "blender").write_text(f"#!{sys.executable}\n{blender_mirror.embedded_as_program()}")
+    (tmp_path / "blender").write_text(
+        f"#!{EMBEDDED_PYTHON}\n{blender_mirror.embedded_as_program()}"
+    )
     (tmp_path / "blender").chmod(0o755)
     return tmp_path / "blender"
 

@@ -27,6 +27,7 @@ from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.studio import copy_known_blenders, save_scene
 from tests.integration.farm.terminal import LIMIT_S, read_until
 from tests.integration.farm.three_nodes import NAMES, three_nodes
+from tests.support.embedded import WITH_EMBEDDED
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_nodes")
 
@@ -59,7 +60,7 @@ def test_the_manual_runs_while_the_manager_is_killed(tmp_path: Path, scene: byte
     with three_nodes(tmp_path, rendering=("ben", "cleo")) as farm:  # either may be the manager
         manager = farm.manager()
         rest = next(name for name in NAMES if name != manager)
-        fresh = {"PATH": os.environ["PATH"], "HOME": str(home), **NO_POWER}
+        fresh = {"PATH": os.environ["PATH"], "HOME": str(home), **NO_POWER, **WITH_EMBEDDED}
         # The last example connects anew, so it needs a node that still runs.
         switch = f"import os; os.environ['FLAMENCO_P2P_MANAGER'] = {farm.url(rest)!r}"
         (home / "manual.py").write_text("\n".join([*blocks[:-1], switch, blocks[-1]]), "utf-8")

@@ -5,23 +5,22 @@ from __future__ import annotations
 import json
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.integration.farm.studio import patiently
 from tests.integration.farm.terminal import LIMIT_S, Farm
 from tests.integration.farm.test_artists_blender import COLOURS, CURVE, SCENE, looks_as
+from tests.support.embedded import EMBEDDED_BLENDER
 from tests.unit.notices import text_of
 
 pytestmark = pytest.mark.bpy("5.3")
 
 
 def blender(folder: Path, *words: str) -> BlenderOutput:
-    argv = [sys.executable, EMBEDDED_SCRIPT, "-b", "--factory-startup", *words]
+    argv = [*EMBEDDED_BLENDER, "-b", "--factory-startup", *words]
     said = subprocess.run(
         argv, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
         timeout=LIMIT_S, check=True,

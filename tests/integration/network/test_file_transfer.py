@@ -5,16 +5,15 @@ from __future__ import annotations
 import json
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from PIL import Image
 
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.integration.network.lab.machine import PORT, Machine
 from tests.integration.network.lab.studio import LONG_S, Studio
+from tests.support.embedded import EMBEDDED_BLENDER
 from tests.support.projects.blenders import NEW, OLD, make
 
 SCENE = "Projekt Größe 1/shots/sh 010/shot.blend"
@@ -75,7 +74,7 @@ def artists(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Arti
 
 def rendered_here(blender: str, disk: Path) -> tuple[Path, Path]:
     """Render the frame locally; return it and the file saved by its File Output node."""
-    program = ["blender"] if blender == "installed" else [sys.executable, str(EMBEDDED_SCRIPT)]
+    program = ["blender"] if blender == "installed" else EMBEDDED_BLENDER
     wanted = ["-b", str(disk / SCENE), "-o", str(disk / "here_####"), "-F", "PNG", "-f", str(FRAME)]
     subprocess.run([*program, *wanted], check=True, capture_output=True, timeout=LONG_S)
     return disk / f"here_{FRAME:04}.png", (disk / SCENE).with_name("passes") / PASS

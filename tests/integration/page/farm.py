@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
-import os
 import subprocess
 import sys
 import time
@@ -22,6 +21,7 @@ from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile, encode_manifest
 from tests.integration.farm.running import ROOT
+from tests.support.embedded import inherited_variables
 from tests.support.forked_nodes import start_process
 from tests.support.waiting import gave_up
 
@@ -93,7 +93,7 @@ class Farm:
         eventually(lambda: len(self.workers()) == len(self._names))
 
     def _start(self, name: str, *more: str, port: int = 0) -> None:
-        kept = {key: value for key, value in os.environ.items() if "FLAMENCO" not in key}
+        kept = inherited_variables()
         kept["XDG_CURRENT_DESKTOP"] = "XFCE"  # which starts programs at login
         self.nodes[name] = start_process(
             [

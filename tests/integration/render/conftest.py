@@ -14,7 +14,8 @@ import pytest
 from msgspec import structs
 
 from flamenco_p2p.worker import capacity
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram
+from flamenco_p2p.worker.programs import BlenderProgram
+from tests.support.embedded import EMBEDDED_BLENDER
 from tests.support.forked_blender import OPTIONS, forking
 from tests.support.projects.blenders import BOTH
 from tests.support.versions import embedded_version, installed_version
@@ -45,7 +46,7 @@ def installed_blender() -> BlenderProgram:
 @pytest.fixture(scope="session")
 def embedded_blender() -> BlenderProgram:
     """Return the Blender of the `bpy` wheel, with our command line."""
-    argv = sys.executable, str(EMBEDDED_SCRIPT)
+    argv = EMBEDDED_BLENDER
     return BlenderProgram(embedded_version(), "embedded", argv, "bpy")
 
 

@@ -11,17 +11,14 @@ from tests.integration.network.lab.namespaces import in_the_machines_network
 from tests.integration.windows.wine import ROOT
 
 INTEL_MAC = "x86_64-apple-darwin"
-WITH_BLENDER = {
-    "x86_64-pc-windows-msvc": ("3.11", "3.13"),
-    "x86_64-manylinux_2_28": ("3.11", "3.13"),
-    "aarch64-manylinux_2_28": (),
-    "aarch64-apple-darwin": ("3.11", "3.13"),
-    INTEL_MAC: ("3.11",),
-}
+PLATFORMS = (
+    "x86_64-pc-windows-msvc", "x86_64-manylinux_2_28", "aarch64-manylinux_2_28",
+    "aarch64-apple-darwin", INTEL_MAC,
+)  # fmt: skip
 
 
-@pytest.mark.parametrize("python", ["3.11", "3.12", "3.13", "3.14", "3.15"])
-@pytest.mark.parametrize("platform", WITH_BLENDER)
+@pytest.mark.parametrize("python", ["3.14", "3.15"])
+@pytest.mark.parametrize("platform", PLATFORMS)
 def test_all_packages_have_wheels(platform: str, python: str) -> None:
     compiled = ("--no-binary", "quickjs-ng") if platform == INTEL_MAC else ()
     if (platform, python) == (INTEL_MAC, "3.15"):
@@ -35,4 +32,3 @@ def test_all_packages_have_wheels(platform: str, python: str) -> None:
     assert done.returncode == 0, done.stderr
     packages = re.findall(r"^([\w-]+)==", done.stdout, re.MULTILINE)
     assert "imageio-ffmpeg" in packages
-    assert ("bpy" in packages) == (python in WITH_BLENDER[platform])

@@ -34,6 +34,7 @@ import psutil
 import pytest
 
 from flamenco_p2p.worker import programs
+from tests.support.embedded import EMBEDDED_PYTHON
 from tests.support.forked_nodes import EMBEDDED_SCRIPT
 from tests.support.forks import CLIENT, lasting_folder, start_server
 
@@ -74,7 +75,7 @@ def _command(program: str) -> tuple[str, ...]:
         "variables": {k: v for k, v in os.environ.items() if k.startswith(SETTINGS)},
     }
     server = str(HERE / "server.py")
-    if program == sys.executable:
+    if program == EMBEDDED_PYTHON:
         argv = [program, server]
     else:
         argv = [program, *OPTIONS, "--python", server, "--", *["-"] * MOST_ARGUMENTS]
@@ -132,7 +133,7 @@ def stand_ins_for_embedded() -> Iterator[Path | None]:
     if sys.platform != "linux":
         yield None
         return
-    folder, argv = lasting_folder(), _command(sys.executable)
+    folder, argv = lasting_folder(), _command(EMBEDDED_PYTHON)
     _write_program(folder / "python", argv)
     arguments = f"import sys\nsys.argv[1:1] = {argv[-1]!r}, {str(EMBEDDED)!r}\n"
     (folder / EMBEDDED.name).write_text(arguments + CLIENT.read_text("utf-8"), encoding="utf-8")
@@ -161,7 +162,7 @@ def using_embedded(folder: Path | None) -> Iterator[None]:
 
 def python_with_bpy() -> str:
     """Return the program for a script that imports `bpy`. It takes no options of Python."""
-    return str(Path(os.environ[BPY], "python")) if BPY in os.environ else sys.executable
+    return str(Path(os.environ[BPY], "python")) if BPY in os.environ else EMBEDDED_PYTHON
 
 
 @contextmanager

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from flamenco_p2p.worker.programs import PYTHON_VARIABLE
 from tests.support.versions import MAIN_SERIES
 from tests.tools.lanes import real_blender, wheels
 from tests.tools.lanes.running import run_pytest
@@ -25,7 +26,9 @@ def run(part: str, arguments: Sequence[str], variables: Mapping[str, str]) -> bo
         python = wheels.prepare(part, FOLDER)
         print(f"The wheel of Blender {part}", flush=True)  # noqa: T201 -- this is a command
         mark = "wheel" if part == MAIN_SERIES else "other_wheels"
-        return bool(run_pytest(["-m", mark, *arguments], variables, python=str(python)))
+        return bool(
+            run_pytest(["-m", mark, *arguments], {**variables, PYTHON_VARIABLE: str(python)})
+        )
     try:
         path = f"{real_blender.prepare(FOLDER / PROGRAM)}{os.pathsep}{os.environ['PATH']}"
     except real_blender.NotSupplied as reason:

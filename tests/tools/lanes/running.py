@@ -11,12 +11,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
-from importlib.util import find_spec
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from downloads.debian import install
 from flamenco_p2p.worker.programs import LIBRARIES_DEBIAN
+from tests.support.embedded import EMBEDDED_PYTHON
 from tests.tools.lanes.results import report_option
 
 ROOT = Path(__file__).parents[3]
@@ -68,11 +68,9 @@ def run_check(before: Sequence[str], check: Sequence[str]) -> int:
     return done.returncode
 
 
-def run_pytest(
-    arguments: Sequence[str], variables: Mapping[str, str], python: str = sys.executable
-) -> int:
+def run_pytest(arguments: Sequence[str], variables: Mapping[str, str]) -> int:
     """Run tests; return 0 if all succeed."""
-    command = [python, "-m", "pytest", *report_option(), *arguments]
+    command = [sys.executable, "-m", "pytest", *report_option(), *arguments]
     return subprocess.call(command, cwd=ROOT, env={**os.environ, **variables})
 
 
@@ -89,8 +87,8 @@ def compile_tests_once(variables: Mapping[str, str]) -> None:
 def install_missing(packages: Mapping[str, str]) -> None:
     """Install the Debian package of each missing program. Tests without theirs are skipped."""
     missing = [package for program, package in packages.items() if shutil.which(program) is None]
-    embedded = [sys.executable, "-c", "import bpy"]
+    embedded = [EMBEDDED_PYTHON, "-c", "import bpy"]
     nowhere = subprocess.DEVNULL  # under Wine, Blender starts a desktop, which would keep a pipe
-    if find_spec("bpy") and subprocess.call(embedded, stdout=nowhere, stderr=nowhere):
+    if Path(EMBEDDED_PYTHON).exists() and subprocess.call(embedded, stdout=nowhere, stderr=nowhere):
         missing += LIBRARIES_DEBIAN.split()  # the wheel is installed, but not its libraries
     install(missing)

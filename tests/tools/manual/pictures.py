@@ -23,6 +23,7 @@ from playwright.sync_api import expect, sync_playwright
 from flamenco_p2p.api.pages.documents import MANUAL
 from flamenco_p2p.distribution.archives import addon_archive
 from tests.integration.page.farm import FLAGS, LIMIT_S, SCENE, Farm, eventually
+from tests.support.embedded import EMBEDDED_PYTHON
 
 FILM = Path(tempfile.gettempdir(), "film")  # the pictures show this path, so it is short
 SHOTS = {  # width in pixels; the camera's place, target and lens
@@ -69,7 +70,7 @@ def submit(farm: Farm, name: str, frames: str, *options: str, until: int = 0) ->
 
 
 def of_page(farm: Farm) -> None:
-    subprocess.run([sys.executable, "-c", SAVE_SHOTS], cwd=FILM, check=True)
+    subprocess.run([EMBEDDED_PYTHON, "-c", SAVE_SHOTS], cwd=FILM, check=True)
     with sync_playwright() as playwright:
         program = shutil.which("chromium-headless-shell")
         browser = playwright.chromium.launch(executable_path=program, args=FLAGS)

@@ -7,9 +7,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
+from tests.support.embedded import EMBEDDED_BLENDER
 
-BLENDERS = {"5": (sys.executable, EMBEDDED_SCRIPT), "3.4": ("blender",)}
+BLENDERS = {"5": EMBEDDED_BLENDER, "3.4": ("blender",)}
 GROUPS = ("edits", "motions", "obstacles", "invariances", "dumps")
 
 

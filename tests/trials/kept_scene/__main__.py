@@ -7,7 +7,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
+from tests.support.embedded import EMBEDDED_BLENDER
 from tests.trials.holds.__main__ import make_footage
 
 GROUPS = ("safe", "unsafe", "rigs", "properties", "types", "random", "clouds")
@@ -47,7 +47,7 @@ def main():
     has_failed = False
     for group in given.pop("groups"):
         with tempfile.TemporaryDirectory(prefix="kept-scene-") as folder:
-            results = try_group((sys.executable, EMBEDDED_SCRIPT), Path(folder), group, **given)
+            results = try_group(EMBEDDED_BLENDER, Path(folder), group, **given)
         wrong = wrongly_kept(results)
         for one in results if given["unlisted"] else wrong:
             print(one)  # noqa: T201

@@ -9,6 +9,7 @@ from collections import Counter
 from pathlib import Path
 
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
+from tests.support.embedded import EMBEDDED_PYTHON
 from tests.support.picture_contents import contents
 
 
@@ -34,7 +35,7 @@ def main():
     parser = argparse.ArgumentParser(prog="python -m tests.trials.looks", description=__doc__)
     parser.add_argument("--seeds", type=int, default=100, help="number of pairs")
     parser.add_argument("--first", type=int, default=0, help="the first seed")
-    parser.add_argument("--python", default=sys.executable, help="with the module bpy to try")
+    parser.add_argument("--python", default=EMBEDDED_PYTHON, help="with the module bpy to try")
     parser.add_argument("--nodes", action="store_true", help="each node of the compositor")
     parser.add_argument("--folder", type=Path, help="keep the files in this new folder")
     given = parser.parse_args()

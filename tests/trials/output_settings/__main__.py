@@ -10,7 +10,8 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT, BlenderProgram
+from flamenco_p2p.worker.programs import BlenderProgram
+from tests.support.embedded import EMBEDDED_BLENDER
 from tests.support.forked_blender import forking
 from tests.support.versions import embedded_version
 from tests.trials.output_settings.sweep import list_cases, title, try_case
@@ -25,7 +26,7 @@ def main():
     parser.add_argument("--seed", type=int, default=0)
     given = parser.parse_args()
     folder = Path(tempfile.mkdtemp(prefix="flamenco-p2p-settings-"))
-    embedded = sys.executable, str(EMBEDDED_SCRIPT)
+    embedded = EMBEDDED_BLENDER
     with forking(embedded) as argv, ThreadPoolExecutor(2) as threads:
         program = BlenderProgram(embedded_version(), "embedded", argv, "bpy")
         cases = [one for one in list_cases(program, folder) if given.only in title(one)]

@@ -12,10 +12,12 @@ from importlib.util import cache_from_source
 from pathlib import Path
 
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
+from tests.support.embedded import EMBEDDED_PYTHON
+from tests.support.versions import wheel_folder
 
 ROOT = Path(__file__).parents[3]
 LIBRARIES = Path(sysconfig.get_path("purelib"))
-_LEFT_OUT = ("bpy", "flamenco", "_editable")
+_LEFT_OUT = ("flamenco", "_editable")
 
 
 def run(*argv: object) -> None:
@@ -73,14 +75,14 @@ def _copy_compiled_modules(package: Path) -> None:
 
 def portable_blender(folder: Path) -> Path:
     """Make a portable Blender of the `bpy` wheel, with all its files; return its program."""
-    shutil.copytree(LIBRARIES / "bpy", folder / "bpy", symlinks=True)
+    shutil.copytree(wheel_folder(), folder / "bpy", symlinks=True)
     shutil.copytree(EMBEDDED_SCRIPT.parent, folder / "start")
     (series,) = (folder / "bpy").glob("[0-9].[0-9]")
     (folder / series.name).symlink_to(f"bpy/{series.name}")
     program = folder / "blender"
     program.write_text(
         '#!/bin/sh\nhere=$(dirname "$0")\n'
-        f'PYTHONPATH="$here" exec {sys.executable} "$here/start/{EMBEDDED_SCRIPT.name}" "$@"\n'
+        f'PYTHONPATH="$here" exec {EMBEDDED_PYTHON} "$here/start/{EMBEDDED_SCRIPT.name}" "$@"\n'
     )
     program.chmod(0o755)
     return program

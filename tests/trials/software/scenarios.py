@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import random
 import subprocess
 import sys
@@ -17,6 +16,7 @@ from downloads import program as this_checkout
 from tests.integration.network.lab.machine import ENTER, Machine
 from tests.integration.network.lab.namespaces import in_the_machines_network
 from tests.integration.network.lab.studio import Studio
+from tests.support.embedded import inherited_variables
 from tests.trials.software.installations import build_wheel, install, portable_blender, run
 
 LONG_S = 900.0
@@ -69,7 +69,7 @@ class InstalledMachine(Machine):
 
     def _program(self, *words: str, output: IO[bytes]) -> subprocess.Popen[bytes]:
         program = [str(self.environment / "bin" / "flamenco-p2p"), "--data-dir", str(self.folder)]
-        variables = {key: value for key, value in os.environ.items() if "FLAMENCO" not in key}
+        variables = inherited_variables()
         return subprocess.Popen(
             [sys.executable, "-S", "-E", str(ENTER), *self.where(), *program, *words],
             env=variables | self.environ | {"FLAMENCO_P2P_USE": "always"},

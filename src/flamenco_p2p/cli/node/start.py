@@ -6,7 +6,6 @@ import os
 import tempfile
 import time
 from contextlib import suppress
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
@@ -25,7 +24,7 @@ from flamenco_p2p.system.blender_variables import remember_blender
 from flamenco_p2p.system.node_search import user_folder
 from flamenco_p2p.system.tools import start_apart
 from flamenco_p2p.wire.farm_info import Cluster
-from flamenco_p2p.worker.programs import blender_candidates
+from flamenco_p2p.worker.programs import PYTHON_VARIABLE, blender_candidates
 
 START_WITHIN_S: Final = 120.0
 JOIN_WITHIN_S: Final = 20.0
@@ -62,7 +61,7 @@ def _name_blenders(data_dir: Path, given: Path | None) -> None:
     """Tell the node of a Blender: the given one, or else those that it would not find."""
     named = load_config(data_dir, os.environ, {}).config.blenders
     more = [given.absolute()] if given else []
-    if not (more or blender_candidates(named) or find_spec("bpy")):
+    if not (more or blender_candidates(named) or os.environ.get(PYTHON_VARIABLE)):
         places = (Path.home(), Path("/opt"), Path("/srv"))
         found = (path for place in places for path in place.glob("*/[bB]lender*/blender"))
         if not (more := [path for path in found if path.is_file()]):

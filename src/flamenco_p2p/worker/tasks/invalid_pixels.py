@@ -53,7 +53,7 @@ def _read(path: str) -> float:
     for first in range(window.min.y, window.max.y + 1, _ROWS_AT_ONCE):
         last = min(first + _ROWS_AT_ONCE - 1, window.max.y)
         for channel in file.channels(names, pixel_type, first, last):
-            values = np.frombuffer(channel, dtype)
+            values: np.ndarray = np.frombuffer(channel, dtype)
             invalid += int(np.isnan(values).sum())
             total += values.size
     return invalid / total

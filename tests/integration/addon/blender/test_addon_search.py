@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from flamenco_p2p.distribution.addon_search import is_in_any_blender
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
+from tests.support.embedded import EMBEDDED_BLENDER
 from tests.unit.distribution.test_addon_search import home as home
 from tests.unit.distribution.test_addon_search import install
 
@@ -27,7 +26,7 @@ bpy.ops.wm.save_userpref()
 
 @pytest.mark.bpy("5.2")
 def test_the_addon_is_found_in_the_folders_that_blenders_preferences_name(home: Path) -> None:
-    blender = (sys.executable, EMBEDDED_SCRIPT, "-b", "--python-expr", CUSTOM_FOLDERS)
+    blender = (*EMBEDDED_BLENDER, "-b", "--python-expr", CUSTOM_FOLDERS)
     subprocess.run(blender, check=True, capture_output=True, timeout=120)
     for place in ("my scripts/addons/flamenco_p2p_addon", "my extensions/flamenco_p2p"):
         folder = install(home / place)

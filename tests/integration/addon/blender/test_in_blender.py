@@ -7,7 +7,6 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -15,8 +14,8 @@ import pytest
 
 from flamenco_p2p.distribution.archives import addon_archive
 from flamenco_p2p.in_blender import loader
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.integration.farm.terminal import LIMIT_S, Farm
+from tests.support.embedded import EMBEDDED_BLENDER, inherited_variables
 from tests.support.leftovers import leaving_nothing_behind
 
 pytestmark = pytest.mark.main_blender
@@ -26,7 +25,7 @@ INSIDE = HERE / "inside.py"
 INSTALL = Path(loader.__file__)
 BLENDERS = {
     "installed": (shutil.which("blender") or "blender",),
-    "embedded": (sys.executable, str(EMBEDDED_SCRIPT)),
+    "embedded": EMBEDDED_BLENDER,
 }
 # Root can write to read-only files unless it drops this capability.
 MODEST = (*("setpriv", "--bounding-set", "-dac_override"),) if os.geteuid() == 0 else ()
@@ -157,7 +156,7 @@ def _node_found_in_blender() -> str:
         "import sys; (one,) = (v for k, v in sys.modules.items() if k.endswith('core.find_node')); "
         "print('found', one.own_node().url)"
     )
-    kept = {key: text for key, text in os.environ.items() if "FLAMENCO" not in key}
+    kept = inherited_variables()
     done = subprocess.run(
         [*BLENDERS["installed"], "-b", "--python-expr", script],
         env=kept, capture_output=True, text=True, timeout=LIMIT_S, check=True,

@@ -22,6 +22,7 @@ from tests.integration.network.lab.forked import Forked
 from tests.integration.network.lab.lan import Lan
 from tests.integration.network.lab.namespaces import NAMED, ROOT
 from tests.integration.network.lab.time_lapse import TimeLapse
+from tests.support.embedded import inherited_variables
 
 PORT = 8080
 ENTER = Path(__file__).with_name("enter.py")
@@ -167,7 +168,7 @@ class Machine:
         return [str(namespace), self.name, machine_id, ":".join(map(str, self.hidden))]
 
     def _variables(self) -> dict[str, str]:
-        kept = {key: value for key, value in os.environ.items() if "FLAMENCO" not in key}
+        kept = inherited_variables()
         return {**kept, **SETTINGS, **self.environ, "PYTHONPATH": str(ROOT / "src")}
 
     @property

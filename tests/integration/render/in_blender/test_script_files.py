@@ -1,11 +1,10 @@
 """Scripts write into the copy of a project, whose files are links to the cache."""
 
 import subprocess
-import sys
 
 import pytest
 
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
+from tests.support.embedded import EMBEDDED_BLENDER
 
 WRITING = """
 import sys
@@ -25,6 +24,6 @@ def test_a_script_writes_an_input_and_the_cache_stays(tmp_path, mode, expected):
     blob.write_text("old")
     log.hardlink_to(blob)
     blob.chmod(0o444)
-    argv = [sys.executable, EMBEDDED_SCRIPT, "-b", "--python-expr", WRITING, "--", log.parent, mode]
+    argv = [*EMBEDDED_BLENDER, "-b", "--python-expr", WRITING, "--", log.parent, mode]
     subprocess.run(argv, check=True)
     assert (blob.read_text(), log.read_text()) == ("old", expected)

@@ -2,7 +2,6 @@
 
 import os
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -13,11 +12,10 @@ from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.rules.files.origins import Origins
 from flamenco_p2p.worker.blender.reads import ObservedReads
 from flamenco_p2p.worker.blender.result_paths import ResultPaths
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
+from tests.support.embedded import EMBEDDED_BLENDER
 
 pytestmark = [pytest.mark.on_windows, pytest.mark.each_wheel]
 
-PROGRAM = [sys.executable, str(EMBEDDED_SCRIPT)]
 TOOL = """import bpy, contextlib, glob, importlib, json, os, pathlib, sys
 here, output = os.path.dirname(bpy.data.filepath), sys.argv[-1]
 os.path.isfile(os.path.join(here, "tested.txt"))
@@ -51,7 +49,7 @@ def test_a_script_is_observed_and_its_results_name_the_artists_files(tmp_path: P
     origins = Origins(paths={"D/film": "D:/film"}, left_out={}, output="D:/film/render")
     results, reads = ResultPaths(folders, origins, str(file)), ObservedReads()
     argv = [
-        *(*PROGRAM, "-b", "--factory-startup", "--python-exit-code", "1", "--python-expr"),
+        *(*EMBEDDED_BLENDER, "-b", "--factory-startup", "--python-exit-code", "1", "--python-expr"),
         f"import bpy; bpy.ops.wm.save_as_mainfile(filepath={str(file)!r})",
         *call_arguments(calls.prepare_blender, str(checkout)),
         *(file, "--python", film / "tool.py", "--", outputs),

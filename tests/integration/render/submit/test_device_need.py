@@ -6,13 +6,13 @@ import asyncio
 import re
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from flamenco_p2p.farm.devices import CYCLES, DENOISER, OPTIX_DENOISER, DeviceNeed
 from flamenco_p2p.submit.blend.scan import scan_blend
+from tests.support.embedded import EMBEDDED_PYTHON
 from tests.support.forked_blender import OPTIONS, forking
 
 DENOISED = (CYCLES, DENOISER)
@@ -93,7 +93,7 @@ def file(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactor
     folder = tmp_path_factory.mktemp("devices")
     script, saved = folder / "make.py", folder / "scenes.blend"
     script.write_text(SCENES)
-    program, words = sys.executable, [script, saved]
+    program, words = EMBEDDED_PYTHON, [script, saved]
     if request.param == "blender":
         program, words = shutil.which("blender"), [*OPTIONS, "-P", script, "--", saved]
     with forking([program]) as argv:

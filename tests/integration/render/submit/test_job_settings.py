@@ -26,7 +26,7 @@ from flamenco_p2p.submit.job_settings import (
 )
 from flamenco_p2p.submit.new_job import default_output_root
 from flamenco_p2p.wire.job_types import AvailableJobType
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
+from tests.support.embedded import EMBEDDED_BLENDER
 from tests.support.forked_blender import READING, forking
 from tests.unit.jobtypes.in_this_process import settings_of, shipped
 
@@ -82,7 +82,6 @@ RENDER: dict[str, Any] = {
 }
 ORRERY = bundled_folder("examples") / "orrery.blend"
 BLENDER = (shutil.which("blender") or "blender",)
-EMBEDDED = (sys.executable, str(EMBEDDED_SCRIPT))
 
 
 @pytest.fixture(scope="module")
@@ -93,7 +92,7 @@ def installed() -> Iterator[tuple[str, ...]]:
 
 @pytest.fixture(scope="module")
 def embedded() -> Iterator[tuple[str, ...]]:
-    with forking(EMBEDDED) as argv:
+    with forking(EMBEDDED_BLENDER) as argv:
         yield argv
 
 
@@ -398,7 +397,7 @@ class TestBeforeAnyBlenderStarts:
 
     async def test_a_setting_that_the_job_type_lacks_is_refused(self) -> None:
         with pytest.raises(Refused, match='no setting "colour"'):
-            await ask(ORRERY, blender=EMBEDDED, colour="blue")
+            await ask(ORRERY, blender=EMBEDDED_BLENDER, colour="blue")
 
     async def test_a_missing_blender_is_reported(self) -> None:
         with pytest.raises(Refused, match="Cannot start Blender"):
@@ -427,7 +426,7 @@ class TestABlenderThatMisbehaves:
     async def test_a_file_is_suspected_if_blender_has_started(self, tmp_path: Path) -> None:
         (cut := tmp_path / "cut.blend").write_bytes(b"BLENDER-v304" + bytes(100))
         with pytest.raises(Refused, match=r"while reading .* it is damaged"):
-            await ask(cut, blender=EMBEDDED)
+            await ask(cut, blender=EMBEDDED_BLENDER)
 
     async def test_a_blender_that_hangs_is_stopped(self) -> None:
         hang = "import threading; threading.Event().wait()"

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 from blender_asset_tracer.blendfile import BlendFile
 
 from flamenco_p2p.submit.blend.scan import scan_blend
+from tests.support.embedded import EMBEDDED_PYTHON
 from tests.support.forked_blender import forking
 
 SCENE = """
@@ -27,7 +27,7 @@ OFF, ON, AUTO_GENERATE = 0x51, 0x400051, 0xC00051  # `scemode`, as Blender 5.2.6
 def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("project")
     (folder / "make.py").write_text(SCENE)
-    with forking([sys.executable]) as argv:
+    with forking([EMBEDDED_PYTHON]) as argv:
         subprocess.run([*argv, folder / "make.py", folder], check=True, timeout=60)
     (folder / "blender_tx").mkdir()
     return folder

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.blender
 CARD, SOFTWARE = "NVIDIA GeForce RTX 4070", "llvmpipe (LLVM 15.0.6, 256 bits)"
 BEGINNING = """
 import bpy, sys
-from flamenco_p2p.in_blender.scene import compositor
+from flamenco_p2p_in_blender.scene import compositor
 scene = bpy.context.scene
 scene.render.resolution_x = scene.render.resolution_y = 16
 """
@@ -48,7 +48,7 @@ bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
 """
 COMPARES_WITH_NOISE = """
 import bpy, sys
-from flamenco_p2p.in_blender.holds.kept_frame import KeptFrame
+from flamenco_p2p_in_blender.holds.kept_frame import KeptFrame
 scene = bpy.context.scene
 scene.render.filepath = sys.argv[-1] + "/####"
 scene.frame_end = 1

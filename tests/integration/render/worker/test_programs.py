@@ -18,6 +18,7 @@ from flamenco_p2p.worker.programs import (
     Programs,
     find_programs,
 )
+from tests.support.embedded import EMBEDDED_BLENDER
 
 
 def blender(version: tuple[int, int, int], kind: BlenderKind = "installed") -> BlenderProgram:
@@ -156,7 +157,7 @@ async def test_the_installed_blender_is_found_with_its_version() -> None:
 async def test_the_embedded_blender_is_found_with_its_version() -> None:
     found = await find_programs()
     (embedded,) = [one for one in found.blenders if one.kind == "embedded"]
-    assert embedded.argv == (sys.executable, str(programs.EMBEDDED_SCRIPT))
+    assert embedded.argv == EMBEDDED_BLENDER
     assert embedded.version >= (4, 2, 0)
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 import json
 import subprocess
-import sys
 import urllib.request
 import wave
 from collections.abc import Callable, Sequence
@@ -17,11 +16,11 @@ import psutil
 from PIL import Image, ImageChops
 
 from flamenco_p2p.system.node_search import read_address
-from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests import NO_POWER
 from tests.integration.farm.api import requests
 from tests.integration.farm.removal import wait_for_report
 from tests.integration.windows.wine import LIMIT_S, USER, Program, Windows
+from tests.support.embedded import EMBEDDED_BLENDER
 
 HOME = rf"C:\users\{USER}"
 SETTINGS = NO_POWER | {
@@ -92,7 +91,7 @@ class Shot:
         with wave.open(str(self.project / "tone.wav"), "wb") as sound:
             sound.setparams((1, 1, 8000, 0, "NONE", ""))
             sound.writeframes(bytes(range(0, 256, 8)) * 250)
-        blender = (sys.executable, EMBEDDED_SCRIPT, "-b", "--factory-startup", "--python-expr")
+        blender = (*EMBEDDED_BLENDER, "-b", "--factory-startup", "--python-expr")
         argv = [*blender, _SCENES, "--", self.project, GATE, *NAMES]
         subprocess.run(argv, check=True, timeout=LIMIT_S)
         self._reference = sorted((folder / "reference").iterdir())

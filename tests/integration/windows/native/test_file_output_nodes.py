@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from flamenco_p2p.in_blender import loader
 from flamenco_p2p.in_blender.formats.windows_names import without_stand_ins
+from tests.support.embedded import EMBEDDED_PYTHON
 
 pytestmark = pytest.mark.on_windows
 
@@ -47,7 +47,7 @@ os._exit(0)
 
 
 def test_passes_and_videos_keep_their_names(tmp_path: Path) -> None:
-    command = [sys.executable, "-c", RENDER, loader.__file__, tmp_path]
+    command = [EMBEDDED_PYTHON, "-c", RENDER, loader.__file__, tmp_path]
     done = subprocess.run(
         command, input=b"", stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False
     )
