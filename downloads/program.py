@@ -11,11 +11,9 @@ from pathlib import Path
 
 from downloads import lit_html
 from downloads.tools import run
-from flamenco_p2p.vendor import packaging
 
 HERE = Path(__file__).parent
 IN_THE_PAGE = (f"lit-html {lit_html.VERSION}: BSD-3-Clause", "Atkinson Hyperlegible Next: OFL-1.1")
-VENDORED = (f"packaging {packaging.__version__}: Apache-2.0 OR BSD-2-Clause",)
 
 
 def build_wheel(folder: Path) -> Path:
@@ -51,7 +49,7 @@ def _remove_build_traces(folder: Path) -> None:
 
 def list_contents(packages: Path, others: Iterable[str]) -> str:
     """Return a list of the packages and `others`, with versions and licences."""
-    lines = [*others, *IN_THE_PAGE, *VENDORED]
+    lines = [*others, *IN_THE_PAGE]
     for path in sorted(
         packages.glob("*.dist-info/METADATA"), key=lambda one: one.parent.name.lower()
     ):

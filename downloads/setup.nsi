@@ -29,7 +29,7 @@ VIAddVersionKey "LegalCopyright" "GPL-3.0-or-later"
 
 ; The program installs itself from this folder.
 Var Unpacked
-; The file by which the program knows its folders; see system/own_folders.py.
+; The file by which the program knows its folders; see common/machine/own_folders.py.
 !define MARK ".made-by-flamenco-p2p"
 !define UNINSTALL "Software\Microsoft\Windows\CurrentVersion\Uninstall\flamenco-p2p"
 ; This folder is on every user's PATH.

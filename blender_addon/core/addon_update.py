@@ -17,8 +17,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
-from flamenco_p2p.farm.versions import version_key
-from flamenco_p2p.system.own_folders import delete_tree
+from flamenco_p2p.common.machine.own_folders import delete_tree
+from flamenco_p2p.common.versions import version_key
 
 from . import VERSION
 from .errors import FarmError, RequestRefused

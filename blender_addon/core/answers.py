@@ -10,10 +10,10 @@ from dataclasses import dataclass, field, replace
 from itertools import takewhile
 from typing import Any, NamedTuple, TypeVar
 
-from flamenco_p2p.farm.notices import jobs as codes
-from flamenco_p2p.farm.text import job_title
-from flamenco_p2p.rules.jobs.plain_views import ALMOST_FULL, view_of
-from flamenco_p2p.submit.following import FINAL_STATUSES
+from flamenco_p2p.common.jobs.following import FINAL_STATUSES
+from flamenco_p2p.common.jobs.plain_views import ALMOST_FULL, view_of
+from flamenco_p2p.common.notices import jobs as codes
+from flamenco_p2p.common.text import job_title
 
 PAUSE_TASK_TYPE = "pause"  # A task of this type holds a job until its test frames are approved.
 NO_CONNECTION = "disconnected"  # Unfinished jobs get this state while no node answers.

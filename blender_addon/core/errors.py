@@ -5,7 +5,7 @@ from __future__ import annotations
 import traceback
 from collections import deque
 
-from flamenco_p2p.farm.errors import FarmError as FarmError
+from flamenco_p2p.common.errors import FarmError as FarmError
 
 
 class NodeUnreachable(FarmError):

@@ -13,8 +13,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from flamenco_p2p.system.blender_variables import save_start_script
-from flamenco_p2p.system.node_search import (
+from flamenco_p2p.common.machine.blender_variables import save_start_script
+from flamenco_p2p.common.machine.node_search import (
     NODE_FILE,
     data_folder_in,
     read_address,

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime, timedelta
 
-from flamenco_p2p.farm.notices import jobs as codes
-from flamenco_p2p.farm.notices.remarks import FAILED_CHECKS, SET_ASIDE
-from flamenco_p2p.rules.units import size_text
+from flamenco_p2p.common.notices import jobs as codes
+from flamenco_p2p.common.notices.remarks import FAILED_CHECKS, SET_ASIDE
+from flamenco_p2p.common.units import size_text
 
 from .answers import NO_CONNECTION, ChangedFrames, Job, Notice, Submission, Worker
 

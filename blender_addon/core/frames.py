@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from flamenco_p2p.rules.frames.frame_grammar import read_ranges
+from flamenco_p2p.common.frames.frame_grammar import read_ranges
 
 MIN_FRAMES_WITH_STEP = 4
 

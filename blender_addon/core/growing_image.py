@@ -12,7 +12,7 @@ from itertools import repeat
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-from flamenco_p2p.submit.following import Retry
+from flamenco_p2p.common.jobs.following import Retry
 
 from .answers import Job
 from .background import ProgressReporter, run_blocking

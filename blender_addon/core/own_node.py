@@ -14,12 +14,12 @@ from pathlib import Path
 from typing import IO
 from urllib.parse import urlsplit
 
-from flamenco_p2p.system.blender_variables import (
+from flamenco_p2p.common.machine.blender_variables import (
     as_without_blender,
     for_other_programs,
     remember_blender,
 )
-from flamenco_p2p.system.node_search import LEFT_FARMS_FILE, NODE_FILE, user_folder
+from flamenco_p2p.common.machine.node_search import LEFT_FARMS_FILE, NODE_FILE, user_folder
 
 from . import own_program, processes
 from .background import ProgressReporter

@@ -21,14 +21,19 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from flamenco_p2p.distribution.addon_notes import (
+from flamenco_p2p.common.machine import own_files
+from flamenco_p2p.common.machine.addon_notes import (
     note_addon_folder,
     note_origin,
     program_from_addon,
     programs_folder,
 )
-from flamenco_p2p.distribution.installed_files import delete_versions
-from flamenco_p2p.distribution.program_folder import (
+from flamenco_p2p.common.machine.blender_variables import as_without_blender
+from flamenco_p2p.common.machine.installed_files import delete_versions
+from flamenco_p2p.common.machine.node_search import FOR_ADDON, UNPACKED_FOLDER, user_folder
+from flamenco_p2p.common.machine.own_folders import delete_tree, make_folder
+from flamenco_p2p.common.machine.own_names import USER_FOLDER
+from flamenco_p2p.common.machine.program_folder import (
     DOWNLOADS,
     INSTALL_COMMAND,
     Staging,
@@ -37,13 +42,7 @@ from flamenco_p2p.distribution.program_folder import (
     rank_of,
     start_command,
 )
-from flamenco_p2p.farm.versions import Rank, version_key
-from flamenco_p2p.rules.files.own_names import USER_FOLDER
-from flamenco_p2p.system import own_files
-from flamenco_p2p.system.blender_variables import as_without_blender
-from flamenco_p2p.system.node_search import FOR_ADDON, UNPACKED_FOLDER, user_folder
-from flamenco_p2p.system.own_folders import delete_tree, make_folder
-from flamenco_p2p.vendor.packaging.version import Version
+from flamenco_p2p.common.versions import Rank, VersionKey, version_key
 
 from . import processes
 from .errors import FarmError
@@ -234,7 +233,7 @@ def _run(command: tuple[str, ...], *arguments: str, environ: Mapping[str, str]) 
     processes.run((*command, *arguments), as_without_blender(environ))
 
 
-def _version(download: Path) -> Version:
+def _version(download: Path) -> VersionKey:
     return version_key(download_version(download))
 
 

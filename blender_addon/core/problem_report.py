@@ -16,8 +16,8 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from flamenco_p2p.rules.redaction import own_redactions, redact
-from flamenco_p2p.system.node_search import NODE_FILE
+from flamenco_p2p.common.machine.node_search import NODE_FILE
+from flamenco_p2p.common.redaction import own_redactions, redact
 
 from . import VERSION, errors, own_program, processes
 from .errors import FarmError, StartFailed

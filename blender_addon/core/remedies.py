@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import PurePath
 
-from flamenco_p2p.rules.frames.keys import is_later_save, is_same_shot
-from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, NewJob
+from flamenco_p2p.common.frames.keys import is_later_save, is_same_shot
+from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE, NewJob
 
 from .answers import Job
 from .frames import frames_of

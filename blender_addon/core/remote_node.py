@@ -22,11 +22,11 @@ from operator import itemgetter
 from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 
+from flamenco_p2p.common.formats.windows_names import escaped
+from flamenco_p2p.common.protocol.lines import NOT_PACKED
+from flamenco_p2p.common.results.writer import Writer
 from flamenco_p2p.in_blender import calls
-from flamenco_p2p.in_blender.formats.windows_names import escaped
 from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.in_blender.protocol.lines import NOT_PACKED
-from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.in_blender.submission.scene_output import VIDEO_FRAMES
 
 from . import answers

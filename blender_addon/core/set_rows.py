@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from flamenco_p2p.in_blender.formats.prefixes import shared_length
-from flamenco_p2p.rules.jobs.plain_views import set_view_of
+from flamenco_p2p.common.formats.prefixes import shared_length
+from flamenco_p2p.common.jobs.plain_views import set_view_of
 
 from .answers import Job, with_view
 

@@ -9,8 +9,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from flamenco_p2p.submit.following import FINAL_STATES
-from flamenco_p2p.submit.variants import Combination, placed
+from flamenco_p2p.common.jobs.following import FINAL_STATES
+from flamenco_p2p.common.jobs.variants import Combination, placed
 
 from .answers import Submission
 from .errors import FarmError, NotFound, RequestRefused, Stopped

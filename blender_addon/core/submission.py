@@ -16,20 +16,20 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from flamenco_p2p.in_blender.results.protection import protect_all
-from flamenco_p2p.in_blender.results.writer import Writer
-from flamenco_p2p.in_blender.submission.scene_output import SceneOutput
-from flamenco_p2p.rules.files.retouches import retouches_text
-from flamenco_p2p.rules.frames.output_files import (
+from flamenco_p2p.common.frames.output_files import (
     OutputFiles,
     output_files,
     overwritten_files,
     without_existing,
 )
-from flamenco_p2p.rules.queue.typed_times import parse_deadline, read_time
-from flamenco_p2p.rules.workers.careful_writers import is_careful_worker
-from flamenco_p2p.submit.following import RETRY_S, Retry, follow_submission
-from flamenco_p2p.submit.new_job import NewJob
+from flamenco_p2p.common.jobs.following import RETRY_S, Retry, follow_submission
+from flamenco_p2p.common.jobs.new_job import NewJob
+from flamenco_p2p.common.jobs.typed_times import parse_deadline, read_time
+from flamenco_p2p.common.results.careful_writers import is_careful_worker
+from flamenco_p2p.common.results.protection import protect_all
+from flamenco_p2p.common.results.retouches import retouches_text
+from flamenco_p2p.common.results.writer import Writer
+from flamenco_p2p.in_blender.submission.scene_output import SceneOutput
 
 from . import answers
 from .background import ProgressReporter, run_blocking

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from flamenco_p2p.farm.notices.jobs import HOLDS_UP
+from flamenco_p2p.common.notices.jobs import HOLDS_UP
 
 from .addon_update import NewerAddon, find_newer_addon
 from .answers import (

@@ -10,7 +10,9 @@ from dataclasses import dataclass, field
 import bpy
 from bpy.props import EnumProperty
 
-from flamenco_p2p.farm.notices import warnings, words
+from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE
+from flamenco_p2p.common.jobs.scene_warnings import SceneFacts, is_solved, scene_warnings
+from flamenco_p2p.common.notices import warnings, words
 from flamenco_p2p.in_blender.devices.device_choice import denoises_with_optix, wants_card
 from flamenco_p2p.in_blender.scene import simulations
 from flamenco_p2p.in_blender.scene.compositor import composed_scenes
@@ -18,8 +20,6 @@ from flamenco_p2p.in_blender.scene.sequencer import renders_sequencer
 from flamenco_p2p.in_blender.submission.addon_code import root_of
 from flamenco_p2p.in_blender.submission.frame_order import order_settings
 from flamenco_p2p.in_blender.submission.registrations import registered_classes
-from flamenco_p2p.rules.jobs.scene_warnings import SceneFacts, is_solved, scene_warnings
-from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 
 from ..core.formatting import join_names
 from ..core.growing_image import IMAGE_JOB_TYPE

@@ -11,9 +11,10 @@ from datetime import datetime
 import bpy
 from bpy.props import BoolProperty, EnumProperty, PointerProperty, StringProperty
 
-from flamenco_p2p.in_blender.submission.stored_variants import BadChoice, read_contents
-from flamenco_p2p.submit import variants
-from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE
+from flamenco_p2p.common.jobs import variants
+from flamenco_p2p.common.jobs.new_job import DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE
+from flamenco_p2p.common.jobs.stored_variants import BadChoice
+from flamenco_p2p.in_blender.submission.contents import read_contents
 
 from ..core.errors import FarmError
 from ..core.formatting import counted

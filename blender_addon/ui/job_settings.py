@@ -15,9 +15,9 @@ from zlib import crc32
 import bpy
 from bpy import props
 
+from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE, default_output_root
 from flamenco_p2p.in_blender.submission.scene_output import NODE_FOLDERS, BadOutputPath, output_of
 from flamenco_p2p.in_blender.submission.setting_values import evaluate_all, names_for
-from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, default_output_root
 
 from ..core.errors import FarmError
 from ..core.frames import frames_of

@@ -5,7 +5,7 @@ from pathlib import Path
 import bpy
 from bpy.props import BoolProperty, CollectionProperty, EnumProperty, StringProperty
 
-from flamenco_p2p.submit.new_job import NewJob
+from flamenco_p2p.common.jobs.new_job import NewJob
 
 from ..core.errors import FarmError
 from ..core.farm_client import submitter

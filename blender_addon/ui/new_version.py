@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 import bpy
 
-from flamenco_p2p.rules.frames.keys import KEYS_SINCE
-from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
+from flamenco_p2p.common.frames.keys import KEYS_SINCE
+from flamenco_p2p.common.jobs.new_job import DEFAULT_JOB_TYPE
 
 from ..core.answers import ChangedFrames
 from ..core.background import Background

@@ -8,9 +8,9 @@ from pathlib import Path
 import bpy
 from bpy.props import StringProperty
 
+from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE
+from flamenco_p2p.common.jobs.scene_warnings import GPU_DENOISING_KIND, GPU_DENOISING_OVERRIDE
 from flamenco_p2p.in_blender.devices.device_choice import wants_card
-from flamenco_p2p.rules.jobs.scene_warnings import GPU_DENOISING_KIND, GPU_DENOISING_OVERRIDE
-from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 
 from ..core.answers import PERSISTENT_DATA
 from ..core.errors import FarmError

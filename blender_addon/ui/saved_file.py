@@ -8,10 +8,10 @@ from pathlib import Path
 import bpy
 from bpy.props import StringProperty
 
+from flamenco_p2p.common.jobs.scene_warnings import GPU_DENOISING_KIND, is_solved
+from flamenco_p2p.common.machine.blender_variables import chosen_colours
+from flamenco_p2p.common.units import size_text
 from flamenco_p2p.in_blender.submission.used_addons import used_addons
-from flamenco_p2p.rules.jobs.scene_warnings import GPU_DENOISING_KIND, is_solved
-from flamenco_p2p.rules.units import size_text
-from flamenco_p2p.system.blender_variables import chosen_colours
 
 from ..core.background import Background
 from ..core.formatting import counted

@@ -9,8 +9,8 @@ from datetime import datetime
 import bpy
 from bpy.props import BoolProperty, EnumProperty, IntProperty, StringProperty
 
+from flamenco_p2p.common.jobs.new_job import DEFAULT_JOB_TYPE, holds_by_default
 from flamenco_p2p.in_blender.submission.frame_order import WHOLE_SHOT_FIRST
-from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, holds_by_default
 
 from ..core.submission import job_conditions
 from . import job_settings

@@ -1,7 +1,7 @@
 """Shows the file's variants in the panel, and adds a property to a variant on a right click.
 
-The variants are stored only in a text data-block (see `submit/variants`), which the command line
-reads and people may edit.
+The variants are stored only in a text data-block (see `common/jobs/variants`), which the command
+line reads and people may edit.
 """
 
 import json
@@ -10,13 +10,9 @@ from contextlib import suppress
 import bpy
 from bpy.props import EnumProperty, StringProperty
 
+from flamenco_p2p.common.jobs import variants
+from flamenco_p2p.common.jobs.stored_variants import BadChoice, read_variants, write_variants
 from flamenco_p2p.in_blender.overrides.obstacles import why_unseen
-from flamenco_p2p.in_blender.submission.stored_variants import (
-    BadChoice,
-    read_variants,
-    write_variants,
-)
-from flamenco_p2p.submit import variants
 
 from ..core.errors import FarmError
 from .property_paths import (

@@ -15,7 +15,7 @@ except ImportError:
 
 TYPE_CHECKING = False  # without importing `typing`
 if TYPE_CHECKING:
-    from flamenco_p2p.farm.errors import FarmError
+    from flamenco_p2p.common.errors import FarmError
     from flamenco_p2p.library.async_farm import AsyncFarm
     from flamenco_p2p.library.async_job import AsyncJob, Task, Worker
     from flamenco_p2p.library.blocking import Farm, Job
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 else:
     _MODULES = {
         "AsyncFarm": "library.async_farm", "AsyncJob": "library.async_job",
-        "Event": "library.members", "Farm": "library.blocking", "FarmError": "farm.errors",
+        "Event": "library.members", "Farm": "library.blocking", "FarmError": "common.errors",
         "Job": "library.blocking", "Task": "library.async_job", "Worker": "library.async_job",
     }  # fmt: skip
 

@@ -27,12 +27,17 @@ from typing import Any
 
 from msgspec import Struct, field, structs
 
-from flamenco_p2p.farm.errors import Conflict, Refused
+from flamenco_p2p.common.errors import Conflict, Refused
+from flamenco_p2p.common.text import (
+    UndecodableText,
+    decode_text,
+    is_encoding_guessed,
+    normalize_name,
+)
+from flamenco_p2p.common.units import parse_duration
 from flamenco_p2p.farm.lock import link_in
 from flamenco_p2p.farm.power import WhenDone
-from flamenco_p2p.farm.text import UndecodableText, decode_text, is_encoding_guessed, normalize_name
 from flamenco_p2p.farm.workers import UseSetting
-from flamenco_p2p.rules.units import parse_duration
 from flamenco_p2p.system.disk import create_private, write_atomically
 
 FILE_NAME = "flamenco-p2p.toml"

@@ -25,21 +25,22 @@ import psutil
 from msgspec import Struct
 
 from flamenco_p2p.bundled_files import is_in_image
-from flamenco_p2p.farm.errors import Conflict, InternalError, Refused
-from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
-from flamenco_p2p.rules.files import network_filesystems
-from flamenco_p2p.rules.files.network_filesystems import Mount, network_filesystem
-from flamenco_p2p.rules.files.own_names import is_former_tree
-from flamenco_p2p.system import disk, node_search
-from flamenco_p2p.system.node_search import (
+from flamenco_p2p.common.errors import Conflict, InternalError, Refused
+from flamenco_p2p.common.machine import node_search
+from flamenco_p2p.common.machine.node_search import (
     ADDRESS_FILE,
     DATA_MARK,
     OWN_FOLDER,
     TOKEN_FILE,
     machine_id,
 )
-from flamenco_p2p.system.node_search import NODE_FILE as NODE_FILE
-from flamenco_p2p.system.own_folders import is_link, mark_folder
+from flamenco_p2p.common.machine.node_search import NODE_FILE as NODE_FILE
+from flamenco_p2p.common.machine.own_folders import is_link, mark_folder
+from flamenco_p2p.common.machine.own_names import is_former_tree
+from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
+from flamenco_p2p.rules.files import network_filesystems
+from flamenco_p2p.rules.files.network_filesystems import Mount, network_filesystem
+from flamenco_p2p.system import disk
 from flamenco_p2p.system.tools import runs_on, user_id
 
 PROGRAM_FILE = "program"

@@ -25,12 +25,13 @@ from flamenco_p2p.cluster.joining import join_by_address
 from flamenco_p2p.cluster.network.discovery import UDP_PORT
 from flamenco_p2p.cluster.service import ClusterService
 from flamenco_p2p.cluster.status import ClusterStatus
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.machine.own_folders import delete_tree, own_folders_in
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.config import Config, configured_secrets, os_name, parse_host
 from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import LifeCycle
 from flamenco_p2p.farm.ids import JobId, WorkerId, format_id
 from flamenco_p2p.farm.network_obstacle import NetworkObstacle
@@ -67,7 +68,6 @@ from flamenco_p2p.system.background import background
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
 from flamenco_p2p.system.firewall.watch import FirewallWatch
 from flamenco_p2p.system.networks import Networks, host_names, url_for_others
-from flamenco_p2p.system.own_folders import delete_tree, own_folders_in
 from flamenco_p2p.transfers.file_locations import Peer
 from flamenco_p2p.transfers.transfer_service import TransferService, TransferSettings
 

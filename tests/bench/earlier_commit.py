@@ -28,7 +28,7 @@ import psutil
 from rich.console import Console
 from rich.table import Table
 
-from flamenco_p2p.system.node_search import read_address
+from flamenco_p2p.common.machine.node_search import read_address
 from tests.bench.render import QUIET_S, SCENES, run
 from tests.integration.network.lab import namespaces
 from tests.trials.software.installations import build_wheel, install

@@ -21,6 +21,7 @@ from typing import Any, cast
 
 from aiohttp import web
 
+from flamenco_p2p.common.machine.own_folders import delete_tree
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.files.blobs.workspaces import Workspaces, manifest_files
@@ -32,7 +33,6 @@ from flamenco_p2p.submit.blend.scan_messages import NeededFile
 from flamenco_p2p.submit.file_upload import FileUpload, Progress
 from flamenco_p2p.submit.upload_targets import LocalUploadTarget
 from flamenco_p2p.system.disk import flush
-from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.transfers.disk_cache import DiskCache, LocationReporter
 from flamenco_p2p.transfers.head_start import HeadStart
 from flamenco_p2p.transfers.retention import RetentionFinder

@@ -12,8 +12,10 @@ class AllowedImports(Contract):
     allowed = fields.SetField(subfield=fields.StringField())
 
     def check(self, graph, verbose):
+        inside = [one for one in (self.package, *self.allowed) if one in graph.modules]
         own = {self.package, *graph.find_descendants(self.package)}
-        known = own | self.allowed | sys.stdlib_module_names
+        known = {*inside, *sys.stdlib_module_names}
+        known.update(*(graph.find_descendants(one) for one in inside if "." in one))
         others = [
             f"{module} -> {imported}"
             for module in sorted(own)

@@ -23,7 +23,7 @@ SAFE = {
     "derives a task's role from its name": ("rules/jobs/task_roles.py",),
     "reads what released versions have stored or sent": (
         "store/released", "rules/released_sentences.py", "wire/older_nodes.py",
-        "rules/jobs/plain_views.py: _IN_0_1_0",  # the add-on can import none of the others
+        "common/jobs/plain_views.py: _IN_0_1_0",  # the add-on can import none of the others
     ),
     "reads the lines of a child process": (
         "cli/addon.py: result.stdout", "submit/job_settings.py: line",

@@ -2,7 +2,7 @@
 
 from string import Formatter
 
-from flamenco_p2p.farm.notices.table import WORDS, Words
+from flamenco_p2p.common.notices.table import WORDS, Words
 from flamenco_p2p.rules.errors import join_errors
 
 # What released versions write.

@@ -15,6 +15,8 @@ import platformdirs
 import pytest
 
 from flamenco_p2p import data_folder
+from flamenco_p2p.common.errors import Conflict, InternalError, Refused
+from flamenco_p2p.common.machine.node_search import read_address, read_token
 from flamenco_p2p.data_folder import (
     FORMAT,
     FORMAT_FILE,
@@ -23,9 +25,7 @@ from flamenco_p2p.data_folder import (
     Identity,
     default_folder,
 )
-from flamenco_p2p.farm.errors import Conflict, InternalError, Refused
 from flamenco_p2p.rules.files.network_filesystems import Mount
-from flamenco_p2p.system.node_search import read_address, read_token
 from flamenco_p2p.worker.loop import Credentials, load_credentials, save_credentials
 
 pytestmark = pytest.mark.on_windows

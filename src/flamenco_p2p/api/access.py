@@ -29,7 +29,7 @@ from aiohttp.typedefs import Handler, Middleware
 from flamenco_p2p import clock
 from flamenco_p2p.api.request_context import FARM, Farm, caller_of, context_of
 from flamenco_p2p.cluster.status import ClusterStatus
-from flamenco_p2p.farm.errors import NotAllowed
+from flamenco_p2p.common.errors import NotAllowed
 from flamenco_p2p.farm.ids import NodeId, parse_id
 from flamenco_p2p.farm.lock import Role
 from flamenco_p2p.manager.settings import Settings

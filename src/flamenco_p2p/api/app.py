@@ -27,7 +27,7 @@ from flamenco_p2p.api.problem_report import reporter_context
 from flamenco_p2p.api.request_context import FARM, Farm
 from flamenco_p2p.api.streaming import EVENT_STREAM_TYPE, RESPONSE_CACHE, ResponseCache
 from flamenco_p2p.bundled_files import was_replaced
-from flamenco_p2p.farm.errors import InternalError
+from flamenco_p2p.common.errors import InternalError
 from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.system.networks import Networks
 from flamenco_p2p.wire.files.artifacts import URL_PREFIX

@@ -30,10 +30,10 @@ from flamenco_p2p.api.streaming import EVENT_STREAM_TYPE, disconnect
 from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.status import ClusterStatus
+from flamenco_p2p.common.errors import NotManager, TemporarilyUnavailable
+from flamenco_p2p.common.versions import version_key
 from flamenco_p2p.farm.cluster import Manager
-from flamenco_p2p.farm.errors import NotManager, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.farm.versions import version_key
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
 from flamenco_p2p.wire.farm_info import Error

@@ -14,15 +14,15 @@ from msgspec import structs
 from flamenco_p2p.api import request_context as api
 from flamenco_p2p.api.access import READ_ONLY_VISITORS, is_from_this_machine
 from flamenco_p2p.api.request_context import FARM, Farm, caller_of, context_of
+from flamenco_p2p.common import errors
+from flamenco_p2p.common.errors import Conflict, Gone, NotAllowed, Unknown
+from flamenco_p2p.common.text import list_some
 from flamenco_p2p.config import parse_host
-from flamenco_p2p.farm import errors
 from flamenco_p2p.farm.decisions import is_removed
-from flamenco_p2p.farm.errors import Conflict, Gone, NotAllowed, Unknown
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
 from flamenco_p2p.farm.levels import LOCKING
 from flamenco_p2p.farm.lock import LINK_PREFIX, AdmittedMachine, LinkRole, Role
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.text import list_some
 from flamenco_p2p.manager.lock import Applicant, printable_name
 from flamenco_p2p.rules.lock import CODE_VALID_S, code_proofs, fingerprint
 from flamenco_p2p.system.networks import Networks, url_for_others

@@ -33,7 +33,7 @@ from flamenco_p2p.api.request_context import CALLER, FORWARDED, Farm, role_of
 from flamenco_p2p.api.server import LINK_KEY
 from flamenco_p2p.api.streaming import disconnect
 from flamenco_p2p.client.connection import Connection
-from flamenco_p2p.farm.errors import FarmError, Locked, NotAllowed
+from flamenco_p2p.common.errors import FarmError, Locked, NotAllowed
 from flamenco_p2p.farm.ids import WorkerId, parse_id
 from flamenco_p2p.farm.lock import Caller, Role
 from flamenco_p2p.rules.lock import closed_network, find_link, is_still_valid, refusal

@@ -9,12 +9,12 @@ from typing import Any, Final
 from msgspec import UNSET, Struct, structs
 
 from flamenco_p2p.api.request_context import Farm
+from flamenco_p2p.common.errors import Conflict, Refused
+from flamenco_p2p.common.text import normalize_name
+from flamenco_p2p.common.units import parse_duration
 from flamenco_p2p.config import checked_settings, save_settings
 from flamenco_p2p.data_folder import read_start_options
-from flamenco_p2p.farm.errors import Conflict, Refused
-from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.farm.workers import UseSetting
-from flamenco_p2p.rules.units import parse_duration
 from flamenco_p2p.wire import machines as wire
 
 MAX_NAME_LENGTH: Final = 63  # This is also the limit for a host name.

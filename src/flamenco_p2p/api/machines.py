@@ -23,8 +23,8 @@ from flamenco_p2p.api.own_commands import run_command
 from flamenco_p2p.api.request_context import FARM, Farm, read_record
 from flamenco_p2p.api.streaming import cached_json_response
 from flamenco_p2p.autostart import switch
+from flamenco_p2p.common.errors import InternalError, NotAllowed
 from flamenco_p2p.distribution.installation import setup_files
-from flamenco_p2p.farm.errors import InternalError, NotAllowed
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.system import hardware
 from flamenco_p2p.wire import machines as wire

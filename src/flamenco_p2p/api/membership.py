@@ -15,11 +15,11 @@ from flamenco_p2p.api.access import failure_for, is_from_this_machine, require_o
 from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import FARM, Farm, read_id
 from flamenco_p2p.client.peer_session import PeerSession
+from flamenco_p2p.common.errors import FarmError, NotAllowed, Refused
+from flamenco_p2p.common.text import truncate
 from flamenco_p2p.config import parse_host
 from flamenco_p2p.farm.cluster import ForeignFarmView, NodeView, Unplugging
-from flamenco_p2p.farm.errors import FarmError, NotAllowed, Refused
 from flamenco_p2p.farm.ids import FarmId, NodeId, RequestId, format_id, parse_id
-from flamenco_p2p.farm.text import truncate
 from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
 from flamenco_p2p.rules.network_obstacles import for_first_networks, for_foreign_networks
 from flamenco_p2p.system import drives

@@ -19,8 +19,8 @@ from msgspec import UNSET
 
 from flamenco_p2p.api import request_context
 from flamenco_p2p.api.request_context import FARM, context_of, empty_response, routing_of
-from flamenco_p2p.farm import errors
-from flamenco_p2p.farm.errors import FarmError, NotAllowed, TemporarilyUnavailable, WrongNode
+from flamenco_p2p.common import errors
+from flamenco_p2p.common.errors import FarmError, NotAllowed, TemporarilyUnavailable, WrongNode
 from flamenco_p2p.farm.ids import parse_id
 from flamenco_p2p.farm.journal import CURRENT_REQUESTER, Requester
 from flamenco_p2p.manager.jobs.control import OlderMembers

@@ -19,8 +19,8 @@ from flamenco_p2p.api.request_context import FARM, read_body
 from flamenco_p2p.api.streaming import disconnect, send_chunks
 from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.client.lines import NotAMember
+from flamenco_p2p.common.errors import TemporarilyUnavailable, Unknown, WrongNode
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown, WrongNode
 from flamenco_p2p.farm.ids import format_id, parse_id
 from flamenco_p2p.system import hardware
 from flamenco_p2p.system.background import background

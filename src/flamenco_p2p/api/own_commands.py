@@ -6,8 +6,8 @@ import asyncio
 from collections.abc import Callable
 
 from flamenco_p2p.api.request_context import Farm
+from flamenco_p2p.common.errors import InternalError
 from flamenco_p2p.data_folder import read_start_command
-from flamenco_p2p.farm.errors import InternalError
 
 
 async def run_command(

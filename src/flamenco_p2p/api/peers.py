@@ -17,7 +17,7 @@ from flamenco_p2p.api import request_context, streaming
 from flamenco_p2p.api.access import host_with_zone
 from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import Farm, caller_of, read_body, read_job_id
-from flamenco_p2p.farm.errors import FarmError, Refused, Unknown
+from flamenco_p2p.common.errors import FarmError, Refused, Unknown
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, NodeId, parse_id, parse_task_id
 from flamenco_p2p.files.artifacts.store import ArtifactStore

@@ -16,7 +16,7 @@ from flamenco_p2p import __version__, clock
 from flamenco_p2p.api.access import require_own_user
 from flamenco_p2p.api.own_commands import run_command
 from flamenco_p2p.api.request_context import FARM, Farm
-from flamenco_p2p.farm.errors import InternalError
+from flamenco_p2p.common.errors import InternalError
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.tools import text_of
 from flamenco_p2p.wire.machines import ProblemReport

@@ -12,7 +12,7 @@ from enum import StrEnum
 from typing import Final, NamedTuple, TypeVar
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, format_id, parse_id, parse_task_id
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.routes import JOB_PARAMETERS, TASK_PARAMETERS, WORKER_PARAMETERS

@@ -19,10 +19,10 @@ from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.cluster.snapshots import SnapshotServer
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.cluster.upkeep import Departure
+from flamenco_p2p.common.errors import Conflict, NotAllowed, Refused, TooLarge, Unknown
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.config import Config
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm.errors import Conflict, NotAllowed, Refused, TooLarge, Unknown
 from flamenco_p2p.farm.files import Blob, parse_blob
 from flamenco_p2p.farm.ids import (
     JobId,

@@ -20,8 +20,8 @@ from aiohttp import web
 from aiohttp.http_parser import RawRequestMessage
 from yarl import URL
 
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.config import ALL_INTERFACES
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.lock import LINK_PREFIX
 from flamenco_p2p.system.sockets import allow_many_connections, between_connections, keep_listening
 

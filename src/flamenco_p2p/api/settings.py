@@ -17,7 +17,7 @@ from msgspec import UNSET, convert, to_builtins
 
 from flamenco_p2p.api.access import is_local_user
 from flamenco_p2p.api.request_context import FARM, Farm, read_record, request_id
-from flamenco_p2p.farm.errors import Unknown
+from flamenco_p2p.common.errors import Unknown
 from flamenco_p2p.farm.ids import RequestId
 from flamenco_p2p.rules.queue.shares import excess_note
 from flamenco_p2p.rules.settings import flamenco_configuration

@@ -10,7 +10,7 @@ from aiohttp.typedefs import Handler
 
 from flamenco_p2p import routes
 from flamenco_p2p.api.request_context import FARM, Farm, context_of, read_record
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.ids import RequestId
 from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import Interface

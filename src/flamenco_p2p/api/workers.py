@@ -29,8 +29,8 @@ from flamenco_p2p.api.request_context import (
     task_in_path,
     task_in_path_or_404,
 )
+from flamenco_p2p.common.errors import NotManager, Refused, TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.decisions import SignOnWorker
-from flamenco_p2p.farm.errors import NotManager, Refused, TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.ids import TagId, TaskKey, WorkerId, format_id, parse_task_id
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.lock import Role

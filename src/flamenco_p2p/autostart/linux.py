@@ -12,8 +12,8 @@ from typing import Final
 
 import platformdirs
 
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.distribution.installation import NAME, desktop_command, remove_file, write_file
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.system.tools import output_of, text_of, user_id
 from flamenco_p2p.wire.farm_info import Autostart
 

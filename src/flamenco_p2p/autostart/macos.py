@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.distribution.installation import remove_file, write_file
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.wire.farm_info import Autostart
 
 DAEMONS: Final = Path("/Library/LaunchDaemons")

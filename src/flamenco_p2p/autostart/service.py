@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.autostart import linux
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.distribution.installation import NAME, write_file
 from flamenco_p2p.distribution.service import REMOVAL_VARIABLE, USER
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.system.tools import user_id
 from flamenco_p2p.wire.farm_info import Autostart
 

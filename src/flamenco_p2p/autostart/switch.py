@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Final, Protocol
 
 from flamenco_p2p.autostart import linux, macos, service, windows
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.data_folder import default_folder, read_start_options
 from flamenco_p2p.distribution import service as service_places
 from flamenco_p2p.distribution.installation import lasting_command
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.system.errors import is_disk_full
 from flamenco_p2p.wire.farm_info import Autostart
 

@@ -12,8 +12,8 @@ from html import escape
 from pathlib import Path
 from typing import Final
 
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.distribution.installation import NAME, write_file
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.system.tools import output_of
 from flamenco_p2p.wire.farm_info import Autostart
 

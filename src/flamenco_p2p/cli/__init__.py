@@ -30,8 +30,8 @@ def main(prog_name: str | None = None) -> None:
             give_home()
             from flamenco_p2p.cli.early_announcement import announce_early
             from flamenco_p2p.cli.hints import data_dir_in
+            from flamenco_p2p.common.machine.program_folder import INSTALL_COMMAND
             from flamenco_p2p.distribution import service
-            from flamenco_p2p.distribution.program_folder import INSTALL_COMMAND
             from flamenco_p2p.features.software.hand_over import run_current_version
 
             if sys.argv[1:2] == [INSTALL_COMMAND]:  # this very version installs itself

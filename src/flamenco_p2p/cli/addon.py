@@ -14,11 +14,11 @@ import click
 
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.cli.target import target_node
+from flamenco_p2p.common.errors import InternalError, Refused
+from flamenco_p2p.common.protocol.lines import ADDON_NOT_INSTALLED
 from flamenco_p2p.distribution.archives import FOLDER, addon_archive
-from flamenco_p2p.farm.errors import InternalError, Refused
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.in_blender.protocol.lines import ADDON_NOT_INSTALLED
 from flamenco_p2p.rules.errors import quote_error
 from flamenco_p2p.worker import programs
 

@@ -19,7 +19,7 @@ from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.library.lookup import NoMatch, match_one
 from flamenco_p2p.wire.farm_info import (
     Cluster,

@@ -30,16 +30,16 @@ from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
 from flamenco_p2p.cli.submission import Terminal
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import FarmError, InternalError, Refused
+from flamenco_p2p.common.machine.node_search import ADDRESS_FILE, data_folder_in, read_address
+from flamenco_p2p.common.text import is_or_has
 from flamenco_p2p.config import PREFIX
 from flamenco_p2p.data_folder import mark_data_folder
 from flamenco_p2p.distribution.installation import program_command
-from flamenco_p2p.farm.errors import FarmError, InternalError, Refused
-from flamenco_p2p.farm.text import is_or_has
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.job_builder import JobRequest, Scene
 from flamenco_p2p.library.submission import Submitted
 from flamenco_p2p.rules.frames.frame_ranges import count_frames
-from flamenco_p2p.system.node_search import ADDRESS_FILE, data_folder_in, read_address
 from flamenco_p2p.wire.farm_info import Cluster
 from flamenco_p2p.worker.process import folder_of_this_process
 from flamenco_p2p.worker.programs import (

@@ -36,12 +36,12 @@ from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster.network.discovery import SERVICE, UDP_PORT
 from flamenco_p2p.cluster.upkeep import FULL_MESH_BELOW_NODES
+from flamenco_p2p.common.errors import FarmError, Locked, Unknown, WrongNode
+from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.config import DEFAULT_PORT, load_config
 from flamenco_p2p.data_folder import read_start_options
 from flamenco_p2p.farm.cluster import Finding
-from flamenco_p2p.farm.errors import FarmError, Locked, Unknown, WrongNode
 from flamenco_p2p.farm.ids import NodeId, format_id
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.files.copy_folder import CopyFolder
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces

@@ -14,7 +14,12 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
 
-from flamenco_p2p.system.node_search import data_folder_in, read_address, read_token, usual_folders
+from flamenco_p2p.common.machine.node_search import (
+    data_folder_in,
+    read_address,
+    read_token,
+    usual_folders,
+)
 
 _LIMIT_S: Final = 1.0
 _RENDERS_NOTHING_HERE: Final = frozenset(

@@ -16,7 +16,7 @@ import click
 from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
 from flamenco_p2p.cli.output import escape_controls, print_note
 from flamenco_p2p.cli.target import target_node_in
-from flamenco_p2p.farm.errors import FarmError, Refused, unexpected
+from flamenco_p2p.common.errors import FarmError, Refused, unexpected
 
 EXIT_WRONG_INPUT: Final = 2
 EXIT_INTERNAL_ERROR: Final = 70  # `EX_SOFTWARE`

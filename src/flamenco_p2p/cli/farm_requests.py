@@ -15,9 +15,9 @@ from flamenco_p2p.cli.output import exit_if_json, print_note
 from flamenco_p2p.cli.target import TargetNode, target_node
 from flamenco_p2p.client.base_client import AnyJson, CallOptions, as_record
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, parse_task_id
-from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.library.lookup import NoMatch, connected_node, find_job, match_one
 from flamenco_p2p.wire.farm_info import ClusterNode
 from flamenco_p2p.wire.jobs import Job

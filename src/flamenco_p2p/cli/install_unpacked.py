@@ -8,10 +8,10 @@ from typing import Final
 
 import click
 
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.machine.program_folder import programs_in, rank_of
 from flamenco_p2p.distribution.installation import Installation
 from flamenco_p2p.distribution.installer import NewerInstalled, install
-from flamenco_p2p.distribution.program_folder import programs_in, rank_of
-from flamenco_p2p.farm.errors import FarmError
 
 EXIT_FAILED: Final = 2
 EXIT_NEWER_INSTALLED: Final = 3

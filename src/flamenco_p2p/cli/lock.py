@@ -17,10 +17,10 @@ from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable
+from flamenco_p2p.common.errors import FarmError, Refused, TemporarilyUnavailable
+from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.lock import LinkRole
-from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.rules import lock as rules
 from flamenco_p2p.wire import lock as wire
 

@@ -12,12 +12,12 @@ from msgspec.structs import replace
 
 from flamenco_p2p.cli.farm_requests import call_farm, find_node
 from flamenco_p2p.cli.target import TargetNode, local_node_token, target_node
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.units import parse_duration
 from flamenco_p2p.data_folder import read_node_id
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.hooks import Hook
 from flamenco_p2p.integrations import executables
 from flamenco_p2p.rules.hooks import check_hook
-from flamenco_p2p.rules.units import parse_duration
 
 timeout_option = click.option(
     "--timeout",

@@ -39,10 +39,11 @@ from flamenco_p2p.cli.selftest_report import (
 from flamenco_p2p.cli.submission import Terminal
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
 from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.common.errors import FarmError, InternalError, name_error
+from flamenco_p2p.common.text import count_noun, is_or_has
+from flamenco_p2p.common.units import size_text
 from flamenco_p2p.config import DEFAULT_PORT, PREFIX, load_config, os_name
-from flamenco_p2p.farm.errors import FarmError, InternalError, name_error
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.text import count_noun, is_or_has
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.copy_folder import CopyFolder
 from flamenco_p2p.files.output_folder import find_delivered
@@ -50,7 +51,6 @@ from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.lookup import connected_node
 from flamenco_p2p.library.results import wait_for_results
 from flamenco_p2p.rules.doctor import run_checks
-from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.hardware import hardware
 from flamenco_p2p.wire.files.transferred_files import MadeFile

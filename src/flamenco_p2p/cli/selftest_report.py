@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Final, Literal
 
 from flamenco_p2p.cli.output import escape_controls
+from flamenco_p2p.common.redaction import Redactions, own_redactions, redact
 from flamenco_p2p.farm.cluster import Finding
-from flamenco_p2p.rules.redaction import Redactions, own_redactions, redact
 from flamenco_p2p.system.disk import real_path
 from flamenco_p2p.system.tools import user_name
 

@@ -23,18 +23,18 @@ from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError, Refused
+from flamenco_p2p.common.errors import FarmError, Refused
+from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE
+from flamenco_p2p.common.jobs.variants import ALL, AXES, Each
+from flamenco_p2p.common.text import count_noun, join_names
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_views import Topic
-from flamenco_p2p.farm.text import count_noun, join_names
 from flamenco_p2p.library.members import Members
 from flamenco_p2p.library.set_submission import SubmittedSet
 from flamenco_p2p.library.shot_files import common_folder
 from flamenco_p2p.library.submission import Submitted, with_local_paths
 from flamenco_p2p.library.views import whole_view
 from flamenco_p2p.rules.frames.overrides import parse_overrides, split_assignment
-from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
-from flamenco_p2p.submit.variants import ALL, AXES, Each
 from flamenco_p2p.wire.jobs import Job
 
 if TYPE_CHECKING:

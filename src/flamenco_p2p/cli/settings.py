@@ -15,8 +15,8 @@ from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.text import decode_text, normalize_name
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.text import decode_text, normalize_name
 from flamenco_p2p.rules.queue.shares import excess_note
 from flamenco_p2p.wire.configuration import (
     SettingsList,

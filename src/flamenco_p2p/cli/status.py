@@ -20,12 +20,12 @@ from flamenco_p2p.cli.options import farm_options
 from flamenco_p2p.cli.output import age_text, print_line, print_lines
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.farm.folders import FolderContents
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.job_views import Topic
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.library.lookup import ListedSet, fold_sets, jobs_in
 from flamenco_p2p.library.views import view_of

@@ -47,7 +47,10 @@ from flamenco_p2p.cli.target import TargetNode, node_options, target_node
 from flamenco_p2p.client import answers
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError, Refused, single_error
+from flamenco_p2p.common.errors import FarmError, Refused
+from flamenco_p2p.common.jobs.new_job import DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE, default_output_root
+from flamenco_p2p.common.units import format_duration, parse_duration, size_text
+from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_views import Topic
 from flamenco_p2p.library import job_builder
@@ -68,10 +71,8 @@ from flamenco_p2p.rules.files.transfer_mode import IMAGE_REASON
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.frames.overrides import parse_overrides
 from flamenco_p2p.rules.jobs.status import SCHEDULABLE
-from flamenco_p2p.rules.units import format_duration, parse_duration, size_text
 from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.job_settings import IDLE_S
-from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE, default_output_root
 from flamenco_p2p.submit.problems import MISSING_FILES, for_job_type
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.jobs import Job

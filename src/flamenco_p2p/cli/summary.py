@@ -12,14 +12,14 @@ from msgspec import structs
 from flamenco_p2p import routes
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.notices.jobs import COMPILING
+from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.folders import FolderContents
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.job_views import Action, ActionKind, JobView, Severity, Topic
-from flamenco_p2p.farm.notices.jobs import COMPILING
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.library.lookup import ListedSet, title
 from flamenco_p2p.library.views import job_details, view_of

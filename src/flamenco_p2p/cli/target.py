@@ -9,9 +9,9 @@ from typing import Any, Final, TypeVar
 
 import click
 
+from flamenco_p2p.common.machine.node_search import data_folder_in
 from flamenco_p2p.data_folder import default_folder
 from flamenco_p2p.library.target import TargetNode, local_node_token
-from flamenco_p2p.system.node_search import data_folder_in
 
 __all__ = ["TargetNode", "local_node_token"]  # commands import them with the options
 

@@ -27,8 +27,8 @@ from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.devices import PROCESSOR, describe_cycles
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import GONE_STATES, MachineState, Takes, UseSetting

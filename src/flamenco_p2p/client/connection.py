@@ -18,8 +18,8 @@ from yarl import URL
 from flamenco_p2p import __version__
 from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.trust import SystemTrust
-from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.farm.versions import version_key
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.versions import version_key
 from flamenco_p2p.routes import GET_CLUSTER
 from flamenco_p2p.rules.errors import certificate_problem
 from flamenco_p2p.system.errors import connection_error_text

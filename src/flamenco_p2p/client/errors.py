@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Final
 
-from flamenco_p2p.farm.errors import FarmError, InternalError, TemporarilyUnavailable
+from flamenco_p2p.common.errors import FarmError, InternalError, TemporarilyUnavailable
 
 TOO_SLOW: Final = "it takes too long"
 

@@ -7,8 +7,8 @@ from typing import TypeVar
 from flamenco_p2p import routes
 from flamenco_p2p.client.errors import StrangeAnswer
 from flamenco_p2p.client.peer_session import PeerSession
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm import software as records
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import Blob, parse_blob
 from flamenco_p2p.farm.software import MachineSoftware, PortableProgram, UpdateOrder
 

@@ -16,7 +16,7 @@ from flamenco_p2p.client.connection import Answer, Connection
 from flamenco_p2p.client.errors import FarmUnreachable, StrangeAnswer
 from flamenco_p2p.cluster.membership import ForeignNode, Membership
 from flamenco_p2p.cluster.network.addresses import resolve, url_of
-from flamenco_p2p.farm.errors import Conflict, Refused
+from flamenco_p2p.common.errors import Conflict, Refused
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.system.networks import Networks
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER, Address, Greeting

@@ -13,8 +13,8 @@ from msgspec import json
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.status import ClusterStatus
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.decisions import AddTrustedNetwork, AdmitNode, CreateFarm, RaiseLevel
-from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import FarmId
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import node_id_of

@@ -20,6 +20,7 @@ from flamenco_p2p.cluster.network.connection import Connection
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.cluster.network.trusted_networks import FRESH_S, Answer, TrustedNetworks
 from flamenco_p2p.cluster.replication.replica import Replica
+from flamenco_p2p.common.machine.node_search import LEFT_FARMS_FILE
 from flamenco_p2p.config import ALL_INTERFACES, DEFAULT_FARM_NAME, Config
 from flamenco_p2p.data_folder import Identity
 from flamenco_p2p.farm.cluster import NetworkCard
@@ -32,7 +33,6 @@ from flamenco_p2p.rules.cluster import members
 from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.system import power
 from flamenco_p2p.system.disk import read_ids, write_ids
-from flamenco_p2p.system.node_search import LEFT_FARMS_FILE
 from flamenco_p2p.wire.cluster.announcements import DiscoveredNode
 from flamenco_p2p.wire.cluster.peer_protocol import MAX_CARDS, Address, Greeting
 

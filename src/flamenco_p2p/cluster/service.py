@@ -24,11 +24,11 @@ from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.cluster.snapshots import SnapshotSchedule, SnapshotServer, SnapshotStore
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.cluster.upkeep import LEAVE_TIMEOUT_S, Departure, Upkeep
+from flamenco_p2p.common import errors
+from flamenco_p2p.common.errors import FarmError, NodeRestarting
 from flamenco_p2p.config import ALL_INTERFACES, Config, parse_host
 from flamenco_p2p.data_folder import DataFolder, Identity
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm import errors
-from flamenco_p2p.farm.errors import FarmError, NodeRestarting
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.initial_state import InitialState

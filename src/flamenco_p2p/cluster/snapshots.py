@@ -23,7 +23,8 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.replication.replica import Replica
-from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown
+from flamenco_p2p.common.errors import TemporarilyUnavailable, Unknown
+from flamenco_p2p.common.machine.own_files import files_in
 from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.raft.effects import MemberRole
 from flamenco_p2p.raft.types import GenerationId, SnapshotMetadata
@@ -32,7 +33,6 @@ from flamenco_p2p.store.reads.farm import ReaderLock
 from flamenco_p2p.store.snapshots import DamagedDatabase, Snapshot, check_snapshot, is_in_lineage
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE, flush_open, replace
-from flamenco_p2p.system.own_files import files_in
 from flamenco_p2p.wire.cluster import peer_protocol as protocol
 
 log = logging.getLogger(__name__)

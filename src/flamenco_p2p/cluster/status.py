@@ -13,9 +13,9 @@ from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.network.addresses import url_of
 from flamenco_p2p.cluster.network.connection import Connection
 from flamenco_p2p.cluster.network.trusted_networks import TrustedNetworks
+from flamenco_p2p.common.errors import FarmError, TemporarilyUnavailable
 from flamenco_p2p.farm import cluster
 from flamenco_p2p.farm.cluster import ClusterView, Contact, Manager, NodeView
-from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
 from flamenco_p2p.farm.levels import SETS
 from flamenco_p2p.farm.power import NO_PLAN, PowerPlan

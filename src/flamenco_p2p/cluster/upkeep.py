@@ -10,8 +10,8 @@ from contextlib import suppress
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
+from flamenco_p2p.common.errors import FarmError, NodeRestarting, TemporarilyUnavailable
 from flamenco_p2p.farm.cluster import NetworkCard
-from flamenco_p2p.farm.errors import FarmError, NodeRestarting, TemporarilyUnavailable
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import NEVER_VOTES, node_id_of
 from flamenco_p2p.rules.cluster.members import MachineTraits, voter_weight

@@ -18,9 +18,9 @@ import msgspec
 import psutil
 from msgspec import structs
 
+from flamenco_p2p.common.errors import Outdated, Refused, Unknown
 from flamenco_p2p.compiler import messages
 from flamenco_p2p.compiler.messages import FRAME_HEADER, Compiled, Failed, JobType, Limits
-from flamenco_p2p.farm.errors import Outdated, Refused, Unknown
 
 log = logging.getLogger(__name__)
 

@@ -13,7 +13,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from flamenco_p2p.farm.text import UndecodableText, decode_text
+from flamenco_p2p.common.text import UndecodableText, decode_text
 
 _SMALLEST_SCRIPT_BYTES: Final = 8
 _MAX_MODULES: Final = 2000

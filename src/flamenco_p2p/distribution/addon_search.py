@@ -11,7 +11,7 @@ from typing import Final
 
 import psutil
 
-from flamenco_p2p.distribution.addon_notes import noted_paths
+from flamenco_p2p.common.machine.addon_notes import noted_paths
 from flamenco_p2p.distribution.archives import FOLDER
 from flamenco_p2p.system.tools import runs_on
 

@@ -31,7 +31,7 @@ FOLDER: Final = "flamenco_p2p_addon"
 
 ORIGIN_FILE: Final = "core/origin.json"
 NODE_FOLDER: Final = "node"  # of the add-on: it has the download for one system, as a plain file
-_PROGRAM_IMPORT: Final = r"(?m)^from flamenco_p2p\.([\w.]+) import (\([^)]*\)|.+)"
+_PROGRAM_IMPORT: Final = r"(?m)^from flamenco_p2p\."
 _COPIES: Final = "program"  # the add-on's folder with modules of this program
 _MANIFEST: Final = "blender_manifest.toml"
 _SOURCE_VERSION: Final = "0.1.0"
@@ -105,32 +105,18 @@ def _with_version(path: Path) -> str:
 def _addon_files(source: Path) -> dict[str, str]:
     """Return the texts of the add-on's files, by path.
 
-    Blender does not have this program, so the add-on gets a copy of each module that it imports,
-    also indirectly, and imports them by relative names. It gets `in_blender` as a whole.
+    Blender does not have this program, so the add-on gets a copy of the packages that Blender can
+    run, and imports them by relative names.
     """
-    paths = (*source.rglob("*.py"), source / _MANIFEST)
-    files = {path.relative_to(source).as_posix(): _with_version(path) for path in paths}
-    for path in loader.FOLDER.rglob("*"):
+    files = {}
+    for path in (*source.rglob("*.py"), source / _MANIFEST):
+        name = path.relative_to(source).as_posix()
+        top = "." * (name.count("/") + 1)
+        files[name] = re.sub(_PROGRAM_IMPORT, f"from {top}{_COPIES}.", _with_version(path))
+    for path in (one for package in loader.PACKAGES for one in package.rglob("*")):
         if path.suffix in (".py", ".txt"):
             files[f"{_COPIES}/{path.relative_to(_PACKAGE).as_posix()}"] = path.read_text("utf-8")
-    names = [*files]
-    for name in names:  # grows meanwhile
-        for module in _imported_modules(files[name]):
-            if (copy := f"{_COPIES}/{module.relative_to(_PACKAGE).as_posix()}") not in files:
-                files[copy] = module.read_text(encoding="utf-8")
-                names.append(copy)
-        top = "." * (name.count("/") + 1)
-        files[name] = re.sub(_PROGRAM_IMPORT, rf"from {top}{_COPIES}.\1 import \2", files[name])
     return files
-
-
-def _imported_modules(text: str) -> Iterator[Path]:
-    for dotted, names in re.findall(_PROGRAM_IMPORT, text):
-        place = _PACKAGE.joinpath(*dotted.split("."))
-        modules = (place, *(place / name for name in re.findall(r"\w+", names)))
-        yield from (one.with_suffix(".py") for one in modules if one.with_suffix(".py").is_file())
-        folders = (one for one in (place, *place.parents) if one.is_relative_to(_PACKAGE))
-        yield from (one / "__init__.py" for one in folders if one.is_dir() and one != _PACKAGE)
 
 
 def wheel_name() -> str | None:

@@ -18,15 +18,16 @@ from functools import cache
 from typing import Final, NamedTuple
 from urllib.parse import unquote, urljoin, urlsplit
 
+from packaging import tags
+from packaging.utils import parse_wheel_filename
+from packaging.version import Version
+
 from flamenco_p2p.bundled_files import bundled_file
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.distribution import packing
 from flamenco_p2p.distribution.mirrors import Mirror
 from flamenco_p2p.distribution.packing import Files
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.rules.requirements import applicable
-from flamenco_p2p.vendor.packaging import tags
-from flamenco_p2p.vendor.packaging.utils import parse_wheel_filename
-from flamenco_p2p.vendor.packaging.version import Version
 
 SERIES: Final = "3.13"
 

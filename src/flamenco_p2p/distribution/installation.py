@@ -15,8 +15,10 @@ import psutil
 from msgspec import Struct
 
 from flamenco_p2p.bundled_files import bundled_file, standalone_folder
-from flamenco_p2p.distribution.installed_files import delete_versions, versions_in
-from flamenco_p2p.distribution.program_folder import (
+from flamenco_p2p.common.machine.installed_files import delete_versions, versions_in
+from flamenco_p2p.common.machine.node_search import UNPACKED_FOLDER
+from flamenco_p2p.common.machine.own_folders import delete_files, delete_tree
+from flamenco_p2p.common.machine.program_folder import (
     DOWNLOADS,
     LINUX_START,
     Staging,
@@ -26,8 +28,6 @@ from flamenco_p2p.distribution.program_folder import (
 )
 from flamenco_p2p.rules.files.network_filesystems import network_filesystem
 from flamenco_p2p.system.disk import mounts, real_path, replace
-from flamenco_p2p.system.node_search import UNPACKED_FOLDER
-from flamenco_p2p.system.own_folders import delete_files, delete_tree
 from flamenco_p2p.system.tools import runs_on
 
 NAME: Final = "flamenco-p2p"

@@ -18,13 +18,19 @@ from typing import IO, Final
 import psutil
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict
+from flamenco_p2p.common.machine.installed_files import installed_files
+from flamenco_p2p.common.machine.own_folders import (
+    BYTECODE,
+    MARK,
+    delete_tree,
+    is_link,
+    mark_folder,
+)
+from flamenco_p2p.common.machine.program_folder import Staging, rank_of, start_command
 from flamenco_p2p.distribution import replacing
-from flamenco_p2p.distribution.installed_files import installed_files
-from flamenco_p2p.distribution.program_folder import Staging, rank_of, start_command
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.system import disk
 from flamenco_p2p.system.errors import file_error_text
-from flamenco_p2p.system.own_folders import BYTECODE, MARK, delete_tree, is_link, mark_folder
 from flamenco_p2p.system.tools import NO_WINDOW, output_of
 
 RUN_LIMIT_S: Final = 120.0

@@ -15,7 +15,7 @@ from urllib.error import HTTPError
 from urllib.parse import unquote_to_bytes, urlsplit
 from urllib.request import BaseHandler, HTTPSHandler, Request, build_opener
 
-from flamenco_p2p.farm.errors import Conflict
+from flamenco_p2p.common.errors import Conflict
 
 _SILENCE_S: Final = 30.0
 _TRIES: Final = 3

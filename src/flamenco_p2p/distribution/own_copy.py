@@ -15,14 +15,15 @@ from importlib import metadata
 from pathlib import Path
 from typing import Final
 
+from packaging.requirements import Requirement
+
 from flamenco_p2p.bundled_files import standalone_folder
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.distribution import packing
 from flamenco_p2p.distribution.packing import UNNEEDED, Files, below, read_folder
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.rules.requirements import applicable, package_name
 from flamenco_p2p.system.disk import real_path
 from flamenco_p2p.system.tools import output_of, runs_on
-from flamenco_p2p.vendor.packaging.requirements import Requirement
 
 SERIES: Final = f"3.{sys.version_info.minor}"
 # People may have put files of their own beside these.

@@ -13,11 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.distribution.installed_files import installed_files
-from flamenco_p2p.distribution.packing import script
-from flamenco_p2p.distribution.program_folder import DOWNLOADS, Staging, start_file
-from flamenco_p2p.system import disk
-from flamenco_p2p.system.own_folders import (
+from flamenco_p2p.common.machine.installed_files import installed_files
+from flamenco_p2p.common.machine.own_folders import (
     BYTECODE,
     MARK,
     delete_bytecode,
@@ -27,6 +24,9 @@ from flamenco_p2p.system.own_folders import (
     list_text,
     listed_files,
 )
+from flamenco_p2p.common.machine.program_folder import DOWNLOADS, Staging, start_file
+from flamenco_p2p.distribution.packing import script
+from flamenco_p2p.system import disk
 
 _WINDOWS_BINARIES: Final = (".exe", ".dll", ".pyd")
 _FLUSHES_AT_ONCE: Final = 16  # a disk commits simultaneous flushes together

@@ -16,11 +16,11 @@ from typing import Final, NamedTuple
 import psutil
 
 from flamenco_p2p.bundled_files import standalone_folder
-from flamenco_p2p.distribution.installed_files import installed_files, write_list
-from flamenco_p2p.distribution.program_folder import LINUX_START, Staging
-from flamenco_p2p.farm.errors import Conflict
-from flamenco_p2p.system.node_search import OWN_FOLDER, folder_name, machine_id
-from flamenco_p2p.system.own_folders import delete_tree
+from flamenco_p2p.common.errors import Conflict
+from flamenco_p2p.common.machine.installed_files import installed_files, write_list
+from flamenco_p2p.common.machine.node_search import OWN_FOLDER, folder_name, machine_id
+from flamenco_p2p.common.machine.own_folders import delete_tree
+from flamenco_p2p.common.machine.program_folder import LINUX_START, Staging
 from flamenco_p2p.system.tools import output_of, user_id
 
 INSTALL_COMMAND: Final = "install-service"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
-from flamenco_p2p.farm.notices import causes
+from flamenco_p2p.common.notices import causes
 
 
 class Cause(StrEnum):

@@ -6,13 +6,13 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.protocol.keys import KeySet
+from flamenco_p2p.common.protocol.shared_files import FileVersion
 from flamenco_p2p.farm.holds import HoldReport
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.kept_scenes import SceneReport
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.raw_passes import PassReport
-from flamenco_p2p.in_blender.protocol.keys import KeySet
-from flamenco_p2p.in_blender.protocol.shared_files import FileVersion
 
 _Seconds = Annotated[float, Meta(ge=0)]
 

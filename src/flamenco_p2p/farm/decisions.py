@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from msgspec import UNSET, Struct, UnsetType
 
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm.ids import FarmId, NodeId, RequestId, TagId, WorkerId
 from flamenco_p2p.farm.job_decisions import Decision
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.journal import Requester
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule
 

@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from flamenco_p2p.in_blender.protocol.devices import model_of
+from flamenco_p2p.common.protocol.devices import model_of
 
 OPTIX: Final = "OPTIX"
 CUDA: Final = "CUDA"

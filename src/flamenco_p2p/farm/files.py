@@ -14,8 +14,8 @@ from typing import ClassVar, Final, NamedTuple, Protocol
 
 from msgspec import UNSET, Struct, UnsetType, field
 
+from flamenco_p2p.common.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.completion import Completion
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TaskKey
 
 MAX_BLOB_BYTES: Final = 2**42  # bounds everything that grows with a file's size

@@ -6,7 +6,7 @@ from typing import Annotated
 
 from msgspec import Meta, Struct, structs
 
-from flamenco_p2p.in_blender.protocol.frames import HoldFinding as HoldFinding
+from flamenco_p2p.common.protocol.frames import HoldFinding as HoldFinding
 
 _Count = Annotated[int, Meta(ge=0, le=1 << 31)]
 Spans = tuple[tuple[int, int], ...]  # first and last frames

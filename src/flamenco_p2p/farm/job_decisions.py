@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from msgspec import UNSET, Struct, UnsetType, field
 
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.completion import Completion, KeptSource
 from flamenco_p2p.farm.deadlines import DeadlineOutlook
@@ -19,7 +20,6 @@ from flamenco_p2p.farm.files import FileLocation, OutputFile, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId, NodeId, TagId, WorkerId
 from flamenco_p2p.farm.jobs import ChosenBlender, ConditionsChange, JobEdit, JobSpec, Overrides
 from flamenco_p2p.farm.kept import FrameFiles
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus
 from flamenco_p2p.farm.verdicts import Verdicts
 

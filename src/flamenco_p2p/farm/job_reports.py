@@ -7,9 +7,9 @@ from typing import Annotated, NamedTuple
 
 from msgspec import Meta, Struct
 
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm.deadlines import Deadline
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
-from flamenco_p2p.farm.notices import Notice
 
 _Seconds = Annotated[float, Meta(ge=0, le=1e9)]
 

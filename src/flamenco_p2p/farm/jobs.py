@@ -7,6 +7,7 @@ from typing import Annotated, Final
 
 from msgspec import UNSET, Meta, Struct, UnsetType, structs
 
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.checks import CheckPlan
 from flamenco_p2p.farm.completion import Completion, OpenedFile
@@ -15,7 +16,6 @@ from flamenco_p2p.farm.devices import DENOISER, NO_DEVICE_NEED, OPTIX_DENOISER, 
 from flamenco_p2p.farm.files import Checkout
 from flamenco_p2p.farm.holds import HoldFinding
 from flamenco_p2p.farm.ids import AttemptId, JobId, TagId, TaskKey, WorkerId
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.raw_passes import PassName, PassSource
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus
 from flamenco_p2p.farm.tasks import TaskRole

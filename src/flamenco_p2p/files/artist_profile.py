@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from flamenco_p2p.common.machine.blender_variables import COLOUR_VARIABLES
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.wire.submissions import DESCRIPTION, FOLDER, BlenderProfile
 

@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, Final, cast
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.rules.files import blend_header
 from flamenco_p2p.rules.files.blend_header import HEADER_BYTES, Compression
 from flamenco_p2p.system.errors import file_error_text

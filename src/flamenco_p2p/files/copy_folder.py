@@ -17,14 +17,14 @@ from typing import Final, NamedTuple
 import msgspec
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Refused, TooLarge
+from flamenco_p2p.common.machine.own_folders import delete_tree, is_own
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm import software as records
-from flamenco_p2p.farm.errors import Refused, TooLarge
 from flamenco_p2p.farm.software import FolderListing, PortableProgram
 from flamenco_p2p.files.blobs.staging import has_integrity_mark, sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.system import disk
-from flamenco_p2p.system.own_folders import delete_tree, is_own
 
 KEPT_UNUSED_S: Final = 30 * 86_400
 _DESCRIPTION: Final = "program.json"

@@ -12,12 +12,12 @@ from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 from typing import Protocol
 
+from flamenco_p2p.common.frames.output_files import is_video
+from flamenco_p2p.common.results.writer import Writer
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.output_folder import ContentRecords, content_of
-from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.rules.files.file_names import delivered_path, validate_file_path
-from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
 

@@ -15,10 +15,10 @@ from pathlib import Path
 from tempfile import mkdtemp
 from typing import Final
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.machine.node_search import ADDRESS_FILE
+from flamenco_p2p.common.machine.own_folders import delete_tree, mark_folder
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
-from flamenco_p2p.system.node_search import ADDRESS_FILE
-from flamenco_p2p.system.own_folders import delete_tree, mark_folder
 
 log = logging.getLogger(__name__)
 

@@ -21,13 +21,9 @@ from uuid import uuid4
 
 from PIL import Image, UnidentifiedImageError
 
-from flamenco_p2p.in_blender.formats.image_metadata import (
-    EXR_MULTIPART,
-    Change,
-    edited_header,
-)
-from flamenco_p2p.in_blender.formats.pixel_digests import EXR_MAGIC, exr_header, png_digest
-from flamenco_p2p.rules.frames.output_files import is_video
+from flamenco_p2p.common.formats.image_metadata import EXR_MULTIPART, Change, edited_header
+from flamenco_p2p.common.formats.pixel_digests import EXR_MAGIC, exr_header, png_digest
+from flamenco_p2p.common.frames.output_files import is_video
 from flamenco_p2p.system import disk
 
 log = logging.getLogger(__name__)

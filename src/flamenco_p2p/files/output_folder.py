@@ -1,7 +1,7 @@
 """Deliver results into an artist's output folder, one file at a time.
 
 Each file is written under a temporary name, checked and flushed. Then the writer
-(`in_blender/results`) puts it in place, so this module only chooses its name. A result may take its
+(`common/results`) puts it in place, so this module only chooses its name. A result may take its
 name from a file of the same job, from a file that the job's submission has allowed it to replace,
 or from a person's retouch of either. Otherwise it gets another name beside the existing file.
 Nothing is written outside the folder, nor below the mount point of a disk that is gone.
@@ -22,16 +22,16 @@ from enum import Enum, auto
 from pathlib import Path, PurePosixPath
 from typing import Final, NamedTuple, Protocol
 
-from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
+from flamenco_p2p.common.errors import InternalError, Refused, TemporarilyUnavailable
+from flamenco_p2p.common.formats.windows_names import MAX_PATH
+from flamenco_p2p.common.results.ledger import Ledger
+from flamenco_p2p.common.results.marks import has_output_mark
+from flamenco_p2p.common.results.writer import Version, Writer, version_of
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.staging import blob_of, clear_integrity_mark
 from flamenco_p2p.files.blobs.store import Unreadable, copy_and_hash
 from flamenco_p2p.files.images import are_equal_pictures
 from flamenco_p2p.files.partial_files import delete_hidden, partial_name
-from flamenco_p2p.in_blender.formats.windows_names import MAX_PATH
-from flamenco_p2p.in_blender.results.ledger import Ledger
-from flamenco_p2p.in_blender.results.marks import has_output_mark
-from flamenco_p2p.in_blender.results.writer import Version, Writer, version_of
 from flamenco_p2p.rules.files import file_names
 from flamenco_p2p.rules.files.file_names import delivered_path, validate_file_path
 from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES

@@ -9,10 +9,10 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.in_blender.results.ledger import digest_of
-from flamenco_p2p.in_blender.results.protection import protect_all
-from flamenco_p2p.in_blender.results.writer import Version, Writer, version_of
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.results.ledger import digest_of
+from flamenco_p2p.common.results.protection import protect_all
+from flamenco_p2p.common.results.writer import Version, Writer, version_of
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.errors import file_error_text
 

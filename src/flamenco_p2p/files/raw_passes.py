@@ -14,12 +14,12 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from flamenco_p2p.common.machine import own_files
+from flamenco_p2p.common.machine.own_folders import Contents, delete_paths, is_link
+from flamenco_p2p.common.machine.own_names import DATA_FOLDER
+from flamenco_p2p.common.protocol.raw_passes import INCOMING_FOLDER, SUFFIX
 from flamenco_p2p.files.folders import RAW_PASSES
-from flamenco_p2p.in_blender.protocol.raw_passes import INCOMING_FOLDER, SUFFIX
-from flamenco_p2p.rules.files.own_names import DATA_FOLDER
-from flamenco_p2p.system import own_files
 from flamenco_p2p.system.disk import delete_file
-from flamenco_p2p.system.own_folders import Contents, delete_paths, is_link
 
 _LONGEST_FRAME_S: Final = 7 * 86_400
 

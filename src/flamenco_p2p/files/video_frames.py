@@ -7,7 +7,7 @@ from typing import Final
 
 from PIL import Image
 
-from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
+from flamenco_p2p.common.protocol.shot_keys import PixelFormat
 
 _HEADER_BYTES: Final = 26
 _DEPTH_AT, _COLOUR_TYPE_AT = 24, 25

@@ -8,8 +8,8 @@ from pathlib import Path
 import addon_utils
 import bpy
 
+from ..common.protocol import lines
 from .console import print_lines
-from .protocol import lines
 
 _EXTENSION = "flamenco_p2p"
 

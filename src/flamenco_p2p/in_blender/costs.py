@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import deque
 from dataclasses import dataclass, field
 
-from .protocol.frames import CostFacts
+from ..common.protocol.frames import CostFacts
 
 REMEMBERED_PASSES = 3
 _LEAST_FRAME_SHARE = 0.1  # of a frame that has prepared the set, which is only estimated

@@ -8,9 +8,9 @@ from __future__ import annotations
 import os
 from typing import NoReturn
 
+from ..common.protocol import lines
+from ..common.protocol.frames import GAVE_UP_STATUS
 from .console import flush_output
-from .protocol import lines
-from .protocol.frames import GAVE_UP_STATUS
 
 _node_pipe: int | None = None
 

@@ -1,6 +1,6 @@
-"""Bring this package into any Blender. This is the only module that is loaded by its path.
+"""Bring this package and `common` into any Blender. Only this module is loaded by its path.
 
-The package gets a name of its own, and `sys.path` stays as it is. So Blender finds none of the
+The program gets another name, and `sys.path` stays as it is. So Blender finds none of the
 node's libraries, which are built for another Python, and a scene's script that imports
 `flamenco_p2p` gets the one that its studio has installed.
 """
@@ -16,19 +16,21 @@ from pathlib import Path
 from types import ModuleType
 from typing import ParamSpec
 
-NAME = "flamenco_p2p_in_blender"
+NAME = "flamenco_p2p_loaded"
 FOLDER = Path(__file__).parent
+PACKAGES = (FOLDER, FOLDER.with_name("common"))
+"""The parts of the program that Blender's Python can run."""
 
 _Parameters = ParamSpec("_Parameters")
 
 
 def load() -> ModuleType:
-    """Make the package importable as `NAME`, unless it is already; return its module `calls`."""
+    """Make the program importable as `NAME`, unless it is already; return the module `calls`."""
     if NAME not in sys.modules:
         spec = ModuleSpec(NAME, loader=None)
-        spec.submodule_search_locations = [str(FOLDER)]
+        spec.submodule_search_locations = [str(FOLDER.parent)]
         sys.modules[NAME] = module_from_spec(spec)
-    return importlib.import_module(f"{NAME}.calls")
+    return importlib.import_module(f"{NAME}.in_blender.calls")
 
 
 def call_arguments(

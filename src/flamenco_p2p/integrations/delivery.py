@@ -16,7 +16,7 @@ from urllib.request import getproxies, proxy_bypass
 import aiohttp
 
 from flamenco_p2p.client.connection import new_session
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.rules.errors import explain_certificate_error
 
 log = logging.getLogger(__name__)

@@ -15,7 +15,7 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.system.disk import read_json, write_atomically
 from flamenco_p2p.system.tools import runs_on
 

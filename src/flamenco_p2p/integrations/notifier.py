@@ -18,10 +18,10 @@ import msgspec
 from msgspec.structs import replace
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.decisions import ChangeSettings, Proposer
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_views import Topic

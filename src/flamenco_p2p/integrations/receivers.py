@@ -16,14 +16,14 @@ import aiohttp
 import msgspec
 
 from flamenco_p2p import __version__, clock
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.text import end_sentence, normalize_name
+from flamenco_p2p.common.units import format_duration
 from flamenco_p2p.farm.hooks import PROVIDER, Hook
-from flamenco_p2p.farm.text import end_sentence, normalize_name
 from flamenco_p2p.integrations.context import HookContext
 from flamenco_p2p.integrations.delivery import DeliveryFailed, NothingDone, post
 from flamenco_p2p.integrations.executables import find_program, load_command
 from flamenco_p2p.rules.hooks import MAX_PAUSE_S, MAX_REQUESTED_PAUSE_S, without_secrets
-from flamenco_p2p.rules.units import format_duration
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
 from flamenco_p2p.wire.hooks import HookMessage

@@ -14,7 +14,7 @@ from typing import Any, Final, TypeVar, get_args
 from urllib.parse import urlsplit
 
 from flamenco_p2p.client.connection import node_url
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 
 _TOPICS: Final = (
     "/jobs", "/jobs/ID", "/jobs/ID/last-rendered", "/last-rendered", "/tasklog/ID", "/workers",

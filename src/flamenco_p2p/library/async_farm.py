@@ -12,8 +12,9 @@ from typing import Any, Generic, NamedTuple, TypeVar, Unpack
 import msgspec
 
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.machine.node_search import data_folder_in
 from flamenco_p2p.data_folder import default_folder
-from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import parse_id
 from flamenco_p2p.library import arguments, script_submission
 from flamenco_p2p.library.arguments import AnyPath, plain, require
@@ -22,7 +23,6 @@ from flamenco_p2p.library.lookup import find_job_or_deleted
 from flamenco_p2p.library.members import Event, Members, all_events
 from flamenco_p2p.library.script_submission import Choices, SubmitOptions
 from flamenco_p2p.library.target import TargetNode
-from flamenco_p2p.system.node_search import data_folder_in
 
 T = TypeVar("T")
 

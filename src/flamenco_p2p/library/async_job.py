@@ -20,8 +20,9 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid, suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import Conflict, FarmError, Refused, Unknown
+from flamenco_p2p.common.jobs.following import FINAL_STATUSES
 from flamenco_p2p.farm.deadlines import Deadline
-from flamenco_p2p.farm.errors import Conflict, FarmError, Refused, Unknown
 from flamenco_p2p.library.arguments import AnyPath, path_text, require, seconds
 from flamenco_p2p.library.job_builder import output_folder
 from flamenco_p2p.library.lookup import deadline_for_api, find_tag_id
@@ -31,7 +32,6 @@ from flamenco_p2p.library.script_submission import Frames, frames_text, typed_ti
 from flamenco_p2p.library.target import local_node_token
 from flamenco_p2p.library.views import why_held_up
 from flamenco_p2p.rules.files.transfer_mode import local_path
-from flamenco_p2p.submit.following import FINAL_STATUSES
 from flamenco_p2p.wire.files.transferred_files import JobFiles
 from flamenco_p2p.wire.jobs import AcceptedSamples, Job
 

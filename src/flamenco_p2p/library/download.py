@@ -18,9 +18,9 @@ from typing import BinaryIO, Final, NamedTuple
 
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.files.output_folder import (
     DeliveredFile,
     DeliveryRecords,

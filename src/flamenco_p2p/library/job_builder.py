@@ -17,8 +17,16 @@ from msgspec import UNSET
 
 from flamenco_p2p import routes
 from flamenco_p2p.bundled_files import bundled_file
-from flamenco_p2p.farm.errors import FarmError, Refused
-from flamenco_p2p.farm.text import normalize_name
+from flamenco_p2p.common.errors import FarmError, Refused
+from flamenco_p2p.common.jobs.new_job import (
+    DEFAULT_JOB_TYPE,
+    SCRIPT_JOB_TYPE,
+    NewJob,
+    default_output_root,
+)
+from flamenco_p2p.common.jobs.variants import ONE_FOLDER, Each
+from flamenco_p2p.common.machine.blender_variables import COLOUR_VARIABLES
+from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.files.blend_file import as_on_disk, check_blend_file, require_utf8_path
 from flamenco_p2p.library.lookup import TypedConditions
 from flamenco_p2p.library.target import TargetNode, local_node_token
@@ -26,15 +34,7 @@ from flamenco_p2p.rules.frames.frame_ranges import listed_frames, parse_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.submit import job_settings
 from flamenco_p2p.submit.job_settings import IDLE_S, AskNode, OpenScene, is_path_of_other_system
-from flamenco_p2p.submit.new_job import (
-    DEFAULT_JOB_TYPE,
-    SCRIPT_JOB_TYPE,
-    NewJob,
-    default_output_root,
-)
-from flamenco_p2p.submit.variants import ONE_FOLDER, Each
 from flamenco_p2p.system import drives
-from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES
 from flamenco_p2p.system.tools import user_and_host
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.submissions import ExpectedSubmission, Recipe, SceneQuestion, WantedWay

@@ -16,11 +16,11 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.client import errors
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import Refused, WrongNode
+from flamenco_p2p.common.errors import Refused, WrongNode
+from flamenco_p2p.common.jobs.typed_times import parse_deadline, parse_start_time
+from flamenco_p2p.common.text import count_noun, job_title, normalize_name
 from flamenco_p2p.farm.ids import short_id
-from flamenco_p2p.farm.text import count_noun, job_title, normalize_name
 from flamenco_p2p.library.target import NodeNotResponding, NodeNotRunning, TargetNode
-from flamenco_p2p.rules.queue.typed_times import parse_deadline, parse_start_time
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.older_nodes import if_new

@@ -14,11 +14,17 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown, WrongNode
+from flamenco_p2p.common.errors import (
+    FarmError,
+    Refused,
+    TemporarilyUnavailable,
+    Unknown,
+    WrongNode,
+)
+from flamenco_p2p.common.jobs.following import RETRY_S, Retry
 from flamenco_p2p.farm.lock import link_in
 from flamenco_p2p.library.lookup import connected_node
 from flamenco_p2p.library.target import Connectable, NodeNotResponding, NodeNotRunning, TargetNode
-from flamenco_p2p.submit.following import RETRY_S, Retry
 from flamenco_p2p.wire.events import EventJobUpdate
 
 _LIST_AGE_S: Final = 10.0

@@ -16,15 +16,15 @@ from typing import Final
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError, Refused
+from flamenco_p2p.common.errors import FarmError, Refused
+from flamenco_p2p.common.jobs.following import Retry, follow_submission
+from flamenco_p2p.common.machine.node_search import read_token
+from flamenco_p2p.common.results.writer import Writer
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.library.members import pauses_for
 from flamenco_p2p.library.target import TargetNode, local_node_token
 from flamenco_p2p.rules.files.file_names import InvalidPath
-from flamenco_p2p.submit.following import Retry, follow_submission
 from flamenco_p2p.system import drives
-from flamenco_p2p.system.node_search import read_token
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted
 from flamenco_p2p.wire.submissions import (
     ChangedFrames,

@@ -18,9 +18,10 @@ from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid, optional_request
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import FarmError, Refused
+from flamenco_p2p.common.jobs.following import FINAL_STATUSES
 from flamenco_p2p.config import os_name
 from flamenco_p2p.data_folder import cache_folder
-from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.ids import JobId, parse_id
 from flamenco_p2p.files.output_folder import (
     folder_of_frames,
@@ -29,7 +30,6 @@ from flamenco_p2p.library.download import Download, FetchCount
 from flamenco_p2p.library.members import NO_NODE_NOTICE
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.store.local.output_folders import OutputFolders
-from flamenco_p2p.submit.following import FINAL_STATUSES
 from flamenco_p2p.system.disk import lock, unlock
 from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire.files import transferred_files as wire

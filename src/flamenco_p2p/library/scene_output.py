@@ -13,14 +13,14 @@ from typing import Any
 
 from msgspec import structs
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.frames.output_files import output_files, without_existing
+from flamenco_p2p.common.results.retouches import retouches_text
 from flamenco_p2p.files.protection import protect
 from flamenco_p2p.library.node_submission import find_existing_output
 from flamenco_p2p.library.target import TargetNode
-from flamenco_p2p.rules.files.retouches import retouches_text
 from flamenco_p2p.rules.files.transfer_mode import output_folder
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames, parse_frames
-from flamenco_p2p.rules.frames.output_files import output_files, without_existing
 from flamenco_p2p.submit.profile_files import brings_addons
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.files.transferred_files import ExistingOutputWanted

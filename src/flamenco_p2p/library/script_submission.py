@@ -26,7 +26,11 @@ from typing import (
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, single_error
+from flamenco_p2p.common.errors import FarmError, Refused, TemporarilyUnavailable
+from flamenco_p2p.common.frames.frame_grammar import MAX_FRAMES
+from flamenco_p2p.common.jobs.new_job import DEFAULT_JOB_TYPE
+from flamenco_p2p.common.jobs.variants import ALL, AXES, Each
+from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import OverrideValue
 from flamenco_p2p.library import job_builder, set_submission
@@ -37,11 +41,8 @@ from flamenco_p2p.library.node_submission import submit_scene
 from flamenco_p2p.library.shots import Shots
 from flamenco_p2p.library.submission import Submitted, Submitter
 from flamenco_p2p.library.target import TargetNode
-from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.frames.overrides import check_overrides
-from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
-from flamenco_p2p.submit.variants import ALL, AXES, Each
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.submissions import Submission, SubmissionWanted, WantedWay

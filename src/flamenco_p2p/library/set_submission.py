@@ -15,11 +15,13 @@ import msgspec
 from msgspec import structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import FarmError, Refused
+from flamenco_p2p.common.errors import FarmError, Refused
+from flamenco_p2p.common.jobs import variants
+from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE
+from flamenco_p2p.common.jobs.stored_variants import TEXT_NAME, BadChoice
+from flamenco_p2p.common.protocol.scenes import Contents
+from flamenco_p2p.common.text import count_noun, normalize_name
 from flamenco_p2p.farm.jobs import Overrides
-from flamenco_p2p.farm.text import count_noun, normalize_name
-from flamenco_p2p.in_blender.protocol.scenes import Contents
-from flamenco_p2p.in_blender.submission.stored_variants import TEXT_NAME, BadChoice
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.job_builder import JobRequest
 from flamenco_p2p.library.node_submission import run_preflight
@@ -27,11 +29,9 @@ from flamenco_p2p.library.scene_output import AllFramesExist
 from flamenco_p2p.library.submission import Planned, Submitted, Submitter
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.rules.frames.overrides import check_overrides, shown_names
-from flamenco_p2p.submit import variants
 from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.job_scan import overridden_paths, refuse_missing_overrides
 from flamenco_p2p.submit.job_settings import OpenScene
-from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 from flamenco_p2p.wire.submissions import Preflight, PreflightWanted
 from flamenco_p2p.worker.own_blenders import own_blenders
 

@@ -10,9 +10,9 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.results.marks import has_output_mark
 from flamenco_p2p.files.blend_file import as_on_disk
-from flamenco_p2p.in_blender.results.marks import has_output_mark
 from flamenco_p2p.submit.blend.searches import path_key
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.errors import file_error_text

@@ -21,10 +21,13 @@ from typing import Any, Final, NamedTuple
 from flamenco_p2p import clock
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import FarmError, Refused
+from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE, default_output_root
+from flamenco_p2p.common.jobs.variants import check_count
+from flamenco_p2p.common.notices import remarks, warnings
+from flamenco_p2p.common.text import count_noun, join_names, normalize_name
 from flamenco_p2p.data_folder import cache_folder
-from flamenco_p2p.farm.errors import FarmError, Refused, single_error
-from flamenco_p2p.farm.notices import remarks, warnings
-from flamenco_p2p.farm.text import count_noun, join_names, normalize_name
+from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.library import job_builder, set_submission
 from flamenco_p2p.library.job_builder import JobRequest
 from flamenco_p2p.library.lookup import find_job_type
@@ -40,12 +43,10 @@ from flamenco_p2p.submit.blend.searches import folders_read, path_key, read_name
 from flamenco_p2p.submit.context import awaited_ids
 from flamenco_p2p.submit.job_settings import KeptBlenders
 from flamenco_p2p.submit.job_sources import FOLDER, JobSource, JobSources
-from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE, default_output_root
 from flamenco_p2p.submit.out_of_date import Comparison, fixed_outputs
 from flamenco_p2p.submit.preflight import output_folder_problem
 from flamenco_p2p.submit.problems import MISSING_FILES, for_job_type
 from flamenco_p2p.submit.problems import problem as new_problem
-from flamenco_p2p.submit.variants import check_count
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.submissions import PreflightWanted, Problem

@@ -19,15 +19,15 @@ from typing import Any
 import msgspec
 from msgspec import structs
 
-from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.farm.text import count_noun
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.machine.blender_variables import COLOUR_VARIABLES
+from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.library.job_builder import JobRequest
 from flamenco_p2p.library.set_submission import plan
 from flamenco_p2p.library.shots import Shots
 from flamenco_p2p.library.submission import Planned, Submitted, Submitter
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.submit.shot_submissions import ShotsOrder
-from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES
 from flamenco_p2p.wire.jobs import parse_submitted_job
 from flamenco_p2p.wire.shots import ShotFailure, ShotsSubmission
 from flamenco_p2p.wire.submissions import BlenderProfile, ChangedFrames

@@ -21,10 +21,12 @@ from msgspec import UNSET, Raw, structs
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE
+from flamenco_p2p.common.jobs.variants import Combination, folder_name, placed
+from flamenco_p2p.common.notices import versions
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.farm.notices import versions
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.job_builder import JobRequest
 from flamenco_p2p.library.lookup import connected_node, find_job_type, find_tag_id
@@ -35,10 +37,8 @@ from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, local_pa
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.rules.frames.overrides import check_against_settings
 from flamenco_p2p.submit.job_settings import OpenScene
-from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 from flamenco_p2p.submit.problems import MISSING_FILES
 from flamenco_p2p.submit.retries import retry_while_unavailable
-from flamenco_p2p.submit.variants import Combination, folder_name, placed
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.wire.job_types import AvailableJobType

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from msgspec import Struct
 
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.machine.node_search import read_address, read_token
 from flamenco_p2p.data_folder import read_node_id
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.system.node_search import read_address, read_token
 from flamenco_p2p.system.tools import user_and_host
 
 if TYPE_CHECKING:

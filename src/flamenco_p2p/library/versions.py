@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from operator import methodcaller
 
-from flamenco_p2p.farm.errors import FarmError, Refused
+from flamenco_p2p.common.errors import FarmError, Refused
 from flamenco_p2p.library.node_submission import find_changed_frames
 from flamenco_p2p.library.submission import Planned, Submitted, Submitter
 from flamenco_p2p.wire.submissions import ChangedFrames

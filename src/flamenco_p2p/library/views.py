@@ -12,9 +12,9 @@ from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.jobs import plain_views
 from flamenco_p2p.farm.job_views import PROBLEMS, JobView, Topic
 from flamenco_p2p.library.lookup import ListedSet
-from flamenco_p2p.rules.jobs import plain_views
 from flamenco_p2p.rules.released_sentences import follows_failure
 from flamenco_p2p.wire.job_reports import JobDetails
 from flamenco_p2p.wire.jobs import Job

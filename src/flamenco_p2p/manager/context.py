@@ -7,10 +7,10 @@ from dataclasses import dataclass
 
 from msgspec import Struct
 
+from flamenco_p2p.common.errors import Unknown
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.decisions import Proposer
-from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.files.artifacts.task_logs import TaskLogs

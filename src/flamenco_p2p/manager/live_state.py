@@ -16,9 +16,9 @@ from typing import Final
 from msgspec import structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import NotAllowed, NotManager
 from flamenco_p2p.farm import events
 from flamenco_p2p.farm.cluster import Contact
-from flamenco_p2p.farm.errors import NotAllowed, NotManager
 from flamenco_p2p.farm.ids import JobId, NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState, JobSummary
 from flamenco_p2p.farm.jobs import Job

@@ -12,12 +12,12 @@ from msgspec import Struct
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.node_key import is_signed_by_link, verifier_of_link
+from flamenco_p2p.common.errors import Conflict, NotAllowed, Refused, Unknown
+from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.farm.decisions import ChangeAccess, is_removed
-from flamenco_p2p.farm.errors import Conflict, NotAllowed, Refused, Unknown
 from flamenco_p2p.farm.ids import format_id, parse_id
 from flamenco_p2p.farm.levels import LOCKING
 from flamenco_p2p.farm.lock import Access, AdmittedMachine, Link, LinkRole
-from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.jobs.control import require_level
 from flamenco_p2p.rules import lock as rules

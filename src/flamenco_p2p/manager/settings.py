@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 
 import msgspec
 
+from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.farm.cluster import DISTRUSTED_PREFIX
 from flamenco_p2p.farm.decisions import ChangeSettings, Proposer
 from flamenco_p2p.farm.events import SettingsChanged
@@ -20,7 +21,6 @@ from flamenco_p2p.farm.hooks import HOOK_PREFIX, PROVIDER
 from flamenco_p2p.farm.ids import NodeId, RequestId
 from flamenco_p2p.farm.lock import ACCESS_PREFIX
 from flamenco_p2p.farm.power import NO_PLAN, PLAN_PREFIX, PowerPlan, parse_plans
-from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
 from flamenco_p2p.rules.lock import parse_access

@@ -15,6 +15,8 @@ from typing import Final
 
 from msgspec import Struct
 
+from flamenco_p2p.common.notices import network
+from flamenco_p2p.common.units import size_text
 from flamenco_p2p.farm.cluster import Finding, Verdict
 from flamenco_p2p.farm.devices import (
     CYCLES,
@@ -26,7 +28,6 @@ from flamenco_p2p.farm.devices import (
     feature_names,
 )
 from flamenco_p2p.farm.network_obstacle import FirstNetwork, NetworkObstacle
-from flamenco_p2p.farm.notices import network
 from flamenco_p2p.farm.software import NOEXEC_REMEDY
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.firewalls.macos import FIRST_THAT_ASKS
@@ -34,7 +35,6 @@ from flamenco_p2p.rules.firewalls.remedies import MDNS_PORT, firewall_remedy
 from flamenco_p2p.rules.firewalls.state import Firewall
 from flamenco_p2p.rules.network_obstacles import for_local_network
 from flamenco_p2p.rules.root_service import GIVE_OWN_USER, RUNS_AS_ROOT
-from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.rules.workers.machine_use import REMEDIES, Presence
 from flamenco_p2p.rules.workers.sleep import ALLOW_AWAKE, MAY_FALL_ASLEEP
 

@@ -12,11 +12,11 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import lru_cache
 from typing import Final
 
+from flamenco_p2p.common.notices import Notice, errors, remarks, words
+from flamenco_p2p.common.protocol.lines import AddonFailure, addon_fails
+from flamenco_p2p.common.text import end_sentence, join_names
 from flamenco_p2p.farm.ids import UUID, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import ErrorGroup, Failure
-from flamenco_p2p.farm.notices import Notice, errors, remarks, words
-from flamenco_p2p.farm.text import end_sentence, join_names
-from flamenco_p2p.in_blender.protocol.lines import AddonFailure, addon_fails
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 
 MAX_MESSAGE_LENGTH: Final = 300

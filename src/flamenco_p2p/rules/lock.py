@@ -18,8 +18,8 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec import Struct
 
+from flamenco_p2p.common.errors import Locked, NotAllowed, Refused
 from flamenco_p2p.farm import lock as records
-from flamenco_p2p.farm.errors import Locked, NotAllowed, Refused
 from flamenco_p2p.farm.ids import NodeId, parse_id
 from flamenco_p2p.farm.lock import Access, Admission, AdmittedMachine, Caller, Role
 from flamenco_p2p.rules.cluster.row_merge import Row

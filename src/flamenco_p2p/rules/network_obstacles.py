@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from flamenco_p2p.common.notices import Notice, network, words
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.cluster import NearbyNetwork
 from flamenco_p2p.farm.network_obstacle import FirstNetwork, NetworkObstacle, ObstacleAction
-from flamenco_p2p.farm.notices import Notice, network, words
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.rules.firewalls.state import Firewall
 
 _BUTTONS: Final[dict[ObstacleAction, str]] = {

@@ -12,10 +12,10 @@ from urllib.parse import unquote, urlsplit
 
 from msgspec import Struct, json
 
+from flamenco_p2p.common.units import describe_duration
 from flamenco_p2p.farm.ids import UUID, format_id
 from flamenco_p2p.farm.jobs import JobSpec
 from flamenco_p2p.farm.journal import JournalEntry
-from flamenco_p2p.rules.units import describe_duration
 
 MAX_JOBS_PER_MESSAGE: Final = 20
 _MIN_DURATION_MS: Final = 1000

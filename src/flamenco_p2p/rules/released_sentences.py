@@ -13,11 +13,20 @@ from typing import Final
 
 from msgspec import json, structs
 
+from flamenco_p2p.common.notices import (
+    Notice,
+    Value,
+    causes,
+    errors,
+    remarks,
+    said,
+    warnings,
+    words,
+)
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.farm.files import ReturnCause
 from flamenco_p2p.farm.job_reports import Code
-from flamenco_p2p.farm.notices import Notice, Value, causes, errors, remarks, said, warnings, words
 from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.rules.errors import MEMORY_ERRORS, join_errors, normalize_message
 

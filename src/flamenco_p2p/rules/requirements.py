@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from flamenco_p2p.vendor.packaging.requirements import Requirement
-from flamenco_p2p.vendor.packaging.utils import canonicalize_name
-from flamenco_p2p.vendor.packaging.version import InvalidVersion
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
+from packaging.version import InvalidVersion
 
 
 class Package(NamedTuple):

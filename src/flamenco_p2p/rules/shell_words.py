@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 
 _SEPARATORS: Final = " \t\r\n"
 

@@ -15,7 +15,7 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p.farm.errors import ProgramTooOld
+from flamenco_p2p.common.errors import ProgramTooOld
 from flamenco_p2p.farm.levels import FIRST_LEVEL
 from flamenco_p2p.store import task_roles
 from flamenco_p2p.system import errors as system_errors

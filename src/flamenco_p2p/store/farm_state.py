@@ -17,11 +17,11 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from flamenco_p2p.common import errors
+from flamenco_p2p.common.errors import InternalError, Refused, how_to_report
 from flamenco_p2p.farm import decisions as d
-from flamenco_p2p.farm import errors
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import AnyDecision, Envelope
-from flamenco_p2p.farm.errors import InternalError, Refused, how_to_report
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import JobId, NodeId
 from flamenco_p2p.farm.jobs import Assignment

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import NodeRestarting
+from flamenco_p2p.common.errors import NodeRestarting
 from flamenco_p2p.store.database import require_damage, table_names
 from flamenco_p2p.store.reads.farm import FarmReads
 

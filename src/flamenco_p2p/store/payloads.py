@@ -21,8 +21,8 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from flamenco_p2p.common.errors import InternalError, ProgramTooOld
 from flamenco_p2p.farm import stamps
-from flamenco_p2p.farm.errors import InternalError, ProgramTooOld
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.levels import FIRST_LEVEL, LOCKING
 from flamenco_p2p.rules.cluster.row_merge import Row

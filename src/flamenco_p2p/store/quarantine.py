@@ -7,13 +7,13 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from flamenco_p2p.common.machine.own_files import files_in
 from flamenco_p2p.system.disk import (
     PRIVATE_FOLDER_MODE,
     SQLITE_SUFFIXES,
     rename_durably,
     sqlite_side_files,
 )
-from flamenco_p2p.system.own_files import files_in
 
 QUARANTINE_FOLDER = "attic"
 MAX_BYTES = 2 * 1024**3

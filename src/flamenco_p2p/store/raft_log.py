@@ -21,7 +21,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from flamenco_p2p.farm.errors import ProgramTooOld
+from flamenco_p2p.common.errors import ProgramTooOld
 from flamenco_p2p.raft.effects import Persist
 from flamenco_p2p.raft.types import Entry, EntryKind, GenerationId, HardState
 from flamenco_p2p.store.database import closed_on_error, open_database, queries, require_damage

@@ -25,6 +25,7 @@ from typing import Any, Final
 
 from msgspec import UNSET, structs
 
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.decisions import AnyDecision, SetWorkerStatus, SignOnWorker
@@ -40,7 +41,6 @@ from flamenco_p2p.farm.levels import (
     ROLES,
     TYPED_FIELDS,
 )
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.workers import TEMPORARY_MARK
 from flamenco_p2p.rules import released_sentences as sentences
 from flamenco_p2p.rules.cluster.row_merge import MergeRule, Row, greatest, merge_attempt_end_by_time

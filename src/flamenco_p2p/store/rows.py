@@ -11,6 +11,7 @@ from typing import Any, Final, Self, TypeVar
 
 from msgspec import Struct, UnsetType, structs
 
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm import events, stamps
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
@@ -31,7 +32,6 @@ from flamenco_p2p.farm.levels import (
     ROLES,
     TYPED_FIELDS,
 )
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.statuses import (
     DesiredState,
     JobStatus,

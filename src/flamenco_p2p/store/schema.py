@@ -16,6 +16,7 @@ from typing import Final
 
 from msgspec import UNSET, UnsetType
 
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.checks import CheckPlan
 from flamenco_p2p.farm.completion import Completion, OpenedFile
@@ -32,7 +33,6 @@ from flamenco_p2p.farm.jobs import (
     Overrides,
     SetMember,
 )
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, WorkerStatus
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.farm.verdicts import Verdicts, join_verdicts

@@ -16,6 +16,7 @@ from pathlib import Path
 import msgspec
 from msgspec import Struct
 
+from flamenco_p2p.common.machine.own_files import files_in
 from flamenco_p2p.raft.types import HardState, Lineage, SnapshotMetadata
 from flamenco_p2p.store.database import check_version, open_reader, require_damage
 from flamenco_p2p.store.farm_state import load_metadata
@@ -23,7 +24,6 @@ from flamenco_p2p.store.quarantine import move_to_quarantine, unused_name
 from flamenco_p2p.store.raft_log import RaftLog
 from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE, flush, rename_durably, sqlite_side_files
-from flamenco_p2p.system.own_files import files_in
 
 log = logging.getLogger(__name__)
 

@@ -15,12 +15,12 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.machine.blender_variables import chosen_colours
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.submit.job_settings import running_blender
-from flamenco_p2p.system.blender_variables import chosen_colours
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.wire.submissions import BlenderProfile, UsedAddon
 

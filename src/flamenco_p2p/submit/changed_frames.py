@@ -18,17 +18,18 @@ from msgspec import structs
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.check import budget
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.frames.keys import Picture as FrameOfJob
+from flamenco_p2p.common.jobs.new_job import DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.notices import versions as codes
+from flamenco_p2p.common.protocol.shot_keys import PixelFormat
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.kept import FinishedFrame, Keep, Origin
-from flamenco_p2p.farm.notices import Notice
-from flamenco_p2p.farm.notices import versions as codes
-from flamenco_p2p.farm.text import join_names
-from flamenco_p2p.in_blender.check import budget
-from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
 from flamenco_p2p.rules.frames.checks import LONGEST_MINIATURES_S, Doubts, overlooked
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
-from flamenco_p2p.rules.frames.keys import Picture as FrameOfJob
 from flamenco_p2p.submit.blend.scan import scan_blend
 from flamenco_p2p.submit.blend.scan_messages import Picture, ScanResult
 from flamenco_p2p.submit.context import SubmissionContext, awaited_ids
@@ -46,7 +47,6 @@ from flamenco_p2p.submit.keys.miniature_check import MiniatureCheck
 from flamenco_p2p.submit.keys.search import KeySearch
 from flamenco_p2p.submit.keys.stored_keys import StoredKeys
 from flamenco_p2p.submit.keys.versions import files_of_new, versions_for_keys
-from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE
 from flamenco_p2p.submit.out_of_date import Comparison, differing_settings
 from flamenco_p2p.submit.preflight import checked_blend
 from flamenco_p2p.system import drives

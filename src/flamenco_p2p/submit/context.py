@@ -15,11 +15,11 @@ from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.protocol.scenes import AskBlender
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import Blob, Retouches
 from flamenco_p2p.farm.ids import parse_id
 from flamenco_p2p.files.blobs.workspaces import Workspaces
-from flamenco_p2p.in_blender.protocol.scenes import AskBlender
 from flamenco_p2p.rules.files.awaited_results import (
     LIST_PLACE,
     OUTPUT_SETTINGS,

@@ -23,7 +23,7 @@ from uuid import uuid4
 import msgspec
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable
+from flamenco_p2p.common.errors import Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blend_file import open_blend
 from flamenco_p2p.files.blobs.store import FileChanged

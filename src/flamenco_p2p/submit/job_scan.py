@@ -11,14 +11,14 @@ from typing import Any, Final
 
 from msgspec import structs
 
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.notices import warnings
-from flamenco_p2p.rules.frames.overrides import input_paths, shown_names
-from flamenco_p2p.rules.jobs.scene_warnings import (
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.jobs.scene_warnings import (
     GPU_DENOISING_KIND,
     GPU_DENOISING_OVERRIDE,
     is_solved,
 )
+from flamenco_p2p.common.notices import warnings
+from flamenco_p2p.rules.frames.overrides import input_paths, shown_names
 from flamenco_p2p.submit.blend.paths import absolute
 from flamenco_p2p.submit.blend.scan_messages import NeededFile, ScanResult
 from flamenco_p2p.submit.blend.searches import new_files

@@ -20,24 +20,24 @@ from typing import Any, Final, TypeVar
 
 import msgspec
 
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.jobs import OverrideValue
-from flamenco_p2p.files.blend_file import check_blend_file
-from flamenco_p2p.files.folders import temporary_folder
-from flamenco_p2p.in_blender import calls
-from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.in_blender.protocol.scenes import (
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.protocol.scenes import (
     Contents,
     ContentsQuestion,
     SceneAnswer,
     SceneQuestion,
     SettingsQuestion,
 )
+from flamenco_p2p.common.units import describe_duration
+from flamenco_p2p.farm.jobs import OverrideValue
+from flamenco_p2p.files.blend_file import check_blend_file
+from flamenco_p2p.files.folders import temporary_folder
+from flamenco_p2p.in_blender import calls
+from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.rules.errors import quote_error
 from flamenco_p2p.rules.files.transfer_mode import is_windows_path
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.rules.frames.overrides import describe_overrides, override_script
-from flamenco_p2p.rules.units import describe_duration
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import delete_file, read_when_free
 from flamenco_p2p.system.process_activity import idle_timeout

@@ -20,6 +20,8 @@ import msgspec
 from msgspec import Struct, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.jobs.new_job import DEFAULT_JOB_TYPE
+from flamenco_p2p.common.machine.own_files import files_in
 from flamenco_p2p.farm.completion import OpenedFile
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.staging import sha256_of
@@ -31,10 +33,8 @@ from flamenco_p2p.submit.blend.scan_messages import Picture, ScanResult, Search
 from flamenco_p2p.submit.blend.searches import path_key
 from flamenco_p2p.submit.context import awaited_ids
 from flamenco_p2p.submit.file_upload import changed_ms, is_settled, present_version
-from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
 from flamenco_p2p.submit.profile_files import colour_sources
 from flamenco_p2p.system.disk import read_json, write_quickly
-from flamenco_p2p.system.own_files import files_in
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.submissions import Recipe, SubmissionWanted
 

@@ -22,20 +22,20 @@ import msgspec
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.formats.image_metadata import edited_header
+from flamenco_p2p.common.formats.image_names import is_image
+from flamenco_p2p.common.protocol.shot_keys import PixelFormat
+from flamenco_p2p.common.results.marks import has_output_mark
+from flamenco_p2p.common.results.writer import Writer, version_of
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.checks import CheckedFrame
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob, OutputFile, Retouches
 from flamenco_p2p.farm.kept import MAX_LIST_BYTES, FinishedFrame, FrameFiles, Keep, Origin
 from flamenco_p2p.farm.levels import CHECK_FOLDERS
 from flamenco_p2p.files.check_copies import copies_folder, places_of_copies
 from flamenco_p2p.files.partial_files import partial_path
 from flamenco_p2p.files.video_frames import suits_video
-from flamenco_p2p.in_blender.formats.image_metadata import edited_header
-from flamenco_p2p.in_blender.formats.image_names import is_image
-from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
-from flamenco_p2p.in_blender.results.marks import has_output_mark
-from flamenco_p2p.in_blender.results.writer import Writer, version_of
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,

@@ -11,10 +11,10 @@ import asyncio
 from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.frames.output_files import overwritten_files
+from flamenco_p2p.common.results.careful_writers import is_careful_worker
 from flamenco_p2p.files.protection import protect
 from flamenco_p2p.rules.frames.frame_ranges import InvalidFrames, listed_frames
-from flamenco_p2p.rules.frames.output_files import overwritten_files
-from flamenco_p2p.rules.workers.careful_writers import is_careful_worker
 
 
 async def protect_from_older_workers(job: AnyJson, url: str) -> None:

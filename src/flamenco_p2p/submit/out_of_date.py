@@ -26,11 +26,15 @@ from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.frames.keys import is_same_shot
+from flamenco_p2p.common.frames.output_files import output_files
+from flamenco_p2p.common.jobs import variants
+from flamenco_p2p.common.jobs.new_job import default_output_root
+from flamenco_p2p.common.jobs.stored_variants import BadChoice
+from flamenco_p2p.common.protocol.scenes import Contents
+from flamenco_p2p.common.text import is_or_has, job_title, join_names
 from flamenco_p2p.farm.completion import Read
 from flamenco_p2p.farm.kept import FinishedFrames
-from flamenco_p2p.farm.text import is_or_has, job_title, join_names
-from flamenco_p2p.in_blender.protocol.scenes import Contents
-from flamenco_p2p.in_blender.submission.stored_variants import BadChoice
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUT_ROOT_SETTING,
@@ -39,17 +43,14 @@ from flamenco_p2p.rules.files.transfer_mode import (
 )
 from flamenco_p2p.rules.frames.blender_arguments import is_frame_of_video
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames, parse_frames
-from flamenco_p2p.rules.frames.keys import is_same_shot
-from flamenco_p2p.rules.frames.output_files import output_files
 from flamenco_p2p.store.local.digests import FileVersion
-from flamenco_p2p.submit import inventories, variants
+from flamenco_p2p.submit import inventories
 from flamenco_p2p.submit.blend.inventory_messages import SceneChanges
 from flamenco_p2p.submit.blend.paths import files_below
 from flamenco_p2p.submit.blend.searches import changed_reads, new_files, path_key
 from flamenco_p2p.submit.context import awaited_ids
 from flamenco_p2p.submit.file_upload import present_version
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
-from flamenco_p2p.submit.new_job import default_output_root
 from flamenco_p2p.submit.present_files import PresentFiles
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.files.transferred_files import MadeFile

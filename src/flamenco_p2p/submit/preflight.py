@@ -13,8 +13,9 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable
-from flamenco_p2p.farm.notices import warnings
+from flamenco_p2p.common.errors import Refused, TemporarilyUnavailable
+from flamenco_p2p.common.machine.own_folders import delete_tree
+from flamenco_p2p.common.notices import warnings
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.files.transfer_mode import (
@@ -46,7 +47,6 @@ from flamenco_p2p.submit.profile_files import (
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import flush_open, unused_path
 from flamenco_p2p.system.errors import file_error_text, is_disk_full
-from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.wire import submissions as wire
 
 _TEST_DATA: Final = bytes(64 * 1024)

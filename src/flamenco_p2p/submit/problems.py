@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from flamenco_p2p.farm.notices import Notice, Value, words
-from flamenco_p2p.farm.notices.warnings import KINDS, Weight
-from flamenco_p2p.rules.jobs.scene_warnings import is_solved
+from flamenco_p2p.common.jobs.scene_warnings import is_solved
+from flamenco_p2p.common.notices import Notice, Value, words
+from flamenco_p2p.common.notices.warnings import KINDS, Weight
 from flamenco_p2p.wire.submissions import Problem
 
 MISSING_FILES: Final = frozenset({"missing", "unreadable", "unsaved"})

@@ -13,8 +13,8 @@ from typing import Final
 import msgspec
 from msgspec import Struct, field, structs
 
+from flamenco_p2p.common.notices import warnings
 from flamenco_p2p.config import os_name
-from flamenco_p2p.farm.notices import warnings
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.colour_config import read_colour_config

@@ -7,8 +7,8 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import TypeVar
 
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
-from flamenco_p2p.farm.errors import FarmError
-from flamenco_p2p.submit.following import Retry
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.jobs.following import Retry
 
 T = TypeVar("T")
 

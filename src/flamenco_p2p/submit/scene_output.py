@@ -11,12 +11,12 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import parse_qsl
 
-from flamenco_p2p.farm.notices import warnings
+from flamenco_p2p.common.frames.output_files import output_files
+from flamenco_p2p.common.notices import warnings
+from flamenco_p2p.common.units import size_text
 from flamenco_p2p.rules.files.transfer_mode import CHECKOUT_REFERENCE, OUTPUT_PATH_SETTING
 from flamenco_p2p.rules.frames.blender_arguments import expected_image_paths
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
-from flamenco_p2p.rules.frames.output_files import output_files
-from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend.scan_messages import NeededFile, ScanResult
 from flamenco_p2p.system import drives

@@ -22,16 +22,18 @@ from msgspec import UNSET, Struct, structs
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import FarmError, Refused, unexpected
+from flamenco_p2p.common.jobs.following import FINAL_STATES
+from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE
+from flamenco_p2p.common.notices import warnings
+from flamenco_p2p.common.protocol.shot_keys import PixelFormat
+from flamenco_p2p.common.text import join_names, truncate
 from flamenco_p2p.farm.checks import CheckedFrame
 from flamenco_p2p.farm.devices import IMAGE_FORMATS, NO_DEVICE_NEED, DeviceNeed
-from flamenco_p2p.farm.errors import FarmError, Refused, unexpected
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import TagId, format_id, job_id_for, parse_id
 from flamenco_p2p.farm.kept import FinishedFrame
-from flamenco_p2p.farm.notices import warnings
-from flamenco_p2p.farm.text import join_names, truncate
 from flamenco_p2p.files.folders import temporary_folder
-from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
 from flamenco_p2p.rules.files import transfer_mode
 from flamenco_p2p.rules.files.checkout_layout import blender_relative_path
 from flamenco_p2p.rules.files.placement import ExpectedJob
@@ -52,7 +54,6 @@ from flamenco_p2p.submit.context import (
     wait_for_whole_jobs,
 )
 from flamenco_p2p.submit.file_upload import BlendChanged, Progress
-from flamenco_p2p.submit.following import FINAL_STATES
 from flamenco_p2p.submit.job_scan import (
     accepted_overrides,
     is_combination,
@@ -65,7 +66,6 @@ from flamenco_p2p.submit.job_scan import (
 )
 from flamenco_p2p.submit.kept_frames import KeptFrameFiles, is_check_wanted
 from flamenco_p2p.submit.keys.stored_keys import StoredKeys, save_keys
-from flamenco_p2p.submit.new_job import SCRIPT_JOB_TYPE
 from flamenco_p2p.submit.older_workers import protect_from_older_workers
 from flamenco_p2p.submit.origins_file import origins_file
 from flamenco_p2p.submit.retries import retry_while_unavailable

@@ -14,10 +14,10 @@ from dataclasses import dataclass
 from typing import Final, cast
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, FarmError, TemporarilyUnavailable, Unknown
+from flamenco_p2p.common.protocol.scenes import SceneQuestion
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED
-from flamenco_p2p.farm.errors import Conflict, FarmError, TemporarilyUnavailable, Unknown
 from flamenco_p2p.files.folders import temporary_folder
-from flamenco_p2p.in_blender.protocol.scenes import SceneQuestion
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.preflight import checked_blend
 from flamenco_p2p.submit.shot_submissions import ShotsOrder, ShotsRun

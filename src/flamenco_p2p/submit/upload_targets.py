@@ -16,7 +16,7 @@ from typing import Any, Final, Protocol, TypeVar
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.staging import sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore, FileChanged

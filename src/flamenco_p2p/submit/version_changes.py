@@ -15,8 +15,8 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p.farm.notices import changes as codes
-from flamenco_p2p.farm.text import join_names
+from flamenco_p2p.common.notices import changes as codes
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.store.local.digests import FileVersion
 from flamenco_p2p.submit import inventories

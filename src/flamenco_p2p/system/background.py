@@ -12,7 +12,8 @@ from dataclasses import dataclass, field
 from typing import TypeVar
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import FarmError, NotManager, single_error
+from flamenco_p2p.common.errors import FarmError, NotManager
+from flamenco_p2p.farm.error_groups import single_error
 
 log = logging.getLogger(__name__)
 

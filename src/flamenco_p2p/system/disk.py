@@ -1,6 +1,6 @@
 """File operations for every file system: clone, link, rename, copy, flush, lock.
 
-Those that the writer of results needs come from `in_blender/results/file_operations`.
+Those that the writer of results needs come from `common/results/file_operations`.
 """
 
 from __future__ import annotations
@@ -18,18 +18,18 @@ from typing import IO, Final, TypeVar
 import msgspec
 import psutil
 
-from flamenco_p2p.in_blender.results.file_operations import BUSY_PAUSES_S as BUSY_PAUSES_S
-from flamenco_p2p.in_blender.results.file_operations import O_BINARY as O_BINARY
-from flamenco_p2p.in_blender.results.file_operations import PIECE_BYTES as PIECE_BYTES
-from flamenco_p2p.in_blender.results.file_operations import WRITTEN_AT_ONCE as WRITTEN_AT_ONCE
-from flamenco_p2p.in_blender.results.file_operations import copy_bytes, error_numbers
-from flamenco_p2p.in_blender.results.file_operations import delete_file as delete_file
-from flamenco_p2p.in_blender.results.file_operations import flush as flush
-from flamenco_p2p.in_blender.results.file_operations import flush_open as flush_open
-from flamenco_p2p.in_blender.results.file_operations import link as link
-from flamenco_p2p.in_blender.results.file_operations import rename_if_free as rename_if_free
-from flamenco_p2p.in_blender.results.file_operations import replace as replace
-from flamenco_p2p.in_blender.results.file_operations import write_all as write_all
+from flamenco_p2p.common.results.file_operations import BUSY_PAUSES_S as BUSY_PAUSES_S
+from flamenco_p2p.common.results.file_operations import O_BINARY as O_BINARY
+from flamenco_p2p.common.results.file_operations import PIECE_BYTES as PIECE_BYTES
+from flamenco_p2p.common.results.file_operations import WRITTEN_AT_ONCE as WRITTEN_AT_ONCE
+from flamenco_p2p.common.results.file_operations import copy_bytes, error_numbers
+from flamenco_p2p.common.results.file_operations import delete_file as delete_file
+from flamenco_p2p.common.results.file_operations import flush as flush
+from flamenco_p2p.common.results.file_operations import flush_open as flush_open
+from flamenco_p2p.common.results.file_operations import link as link
+from flamenco_p2p.common.results.file_operations import rename_if_free as rename_if_free
+from flamenco_p2p.common.results.file_operations import replace as replace
+from flamenco_p2p.common.results.file_operations import write_all as write_all
 from flamenco_p2p.rules.files.network_filesystems import Mount
 
 log = logging.getLogger(__name__)

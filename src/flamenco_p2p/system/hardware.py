@@ -17,8 +17,8 @@ from typing import Any, Final, NamedTuple
 
 import psutil
 
+from flamenco_p2p.common.protocol.devices import numbered, plain_name
 from flamenco_p2p.farm.devices import CardLoad
-from flamenco_p2p.in_blender.protocol.devices import numbered, plain_name
 from flamenco_p2p.rules.cluster.members import MachineTraits
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.system import resources

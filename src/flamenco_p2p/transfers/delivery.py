@@ -23,23 +23,23 @@ from typing import Final, NamedTuple
 from weakref import WeakValueDictionary
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import FarmError, Refused
+from flamenco_p2p.common.errors import FarmError, Refused
+from flamenco_p2p.common.formats.image_names import is_image
+from flamenco_p2p.common.frames.output_files import is_video
+from flamenco_p2p.common.results.marks import has_output_mark
+from flamenco_p2p.common.results.places import Place
+from flamenco_p2p.common.results.writer import picture_of
 from flamenco_p2p.farm.events import AttemptsMerged, JobChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import Blob, Checkout, FileLocation, OutputFile, ReplicaState
 from flamenco_p2p.farm.ids import JobId, TaskKey, format_id, short_id
 from flamenco_p2p.farm.stalls import Purpose
 from flamenco_p2p.files import output_folder
 from flamenco_p2p.files.output_folder import delete_video_frames, find_delivered, has_video_frames
-from flamenco_p2p.in_blender.formats.image_names import is_image
-from flamenco_p2p.in_blender.results.marks import has_output_mark
-from flamenco_p2p.in_blender.results.places import Place
-from flamenco_p2p.in_blender.results.writer import picture_of
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.files.transfer_mode import local_path
 from flamenco_p2p.rules.frames.blender_arguments import VIDEO_FRAMES
 from flamenco_p2p.rules.frames.frame_state import IfTaken
 from flamenco_p2p.rules.frames.image_slices import is_range_file
-from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.store.reads.files import PAGE, JobWithFiles, UndeliveredResults
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.background import FailureLog

@@ -24,8 +24,9 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import FarmError, TemporarilyUnavailable
+from flamenco_p2p.common.units import size_text
 from flamenco_p2p.farm import files
-from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
 from flamenco_p2p.farm.files import BATCH_SUFFIX, JOB_INPUTS, Blob, FileLocation, ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, format_id
 from flamenco_p2p.files.blobs.checkouts import UsedBlobs, find_used_blobs, iterate_blobs
@@ -34,7 +35,6 @@ from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import Workspaces
 from flamenco_p2p.files.raw_passes import RawPassFolder
 from flamenco_p2p.rules.files.placement import DISK_FULL_BYTES, REPLICAS, DiskQuota, disk_quota
-from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.system.background import repeat
 from flamenco_p2p.transfers.download import Downloader
 from flamenco_p2p.transfers.retention import JobRetention, RetainedBlobs, RetentionFinder

@@ -22,7 +22,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.client.blob_line import Take
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.peer_blobs import PeerBlobs
-from flamenco_p2p.farm.errors import FarmError, single_error
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.files.blobs.staging import PartialBlob, ProgressCallback, as_storage_errors

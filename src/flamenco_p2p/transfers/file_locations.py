@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.peer_blobs import PeerBlobs
-from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
+from flamenco_p2p.common.errors import FarmError, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.wire.files.peers import MAX_ASKED, AvailableParts, has_part

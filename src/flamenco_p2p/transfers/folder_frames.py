@@ -15,11 +15,11 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p import routes
 from flamenco_p2p.client.peer_session import PeerSession
-from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
+from flamenco_p2p.common.errors import FarmError, TemporarilyUnavailable
+from flamenco_p2p.common.results.marks import has_output_mark
 from flamenco_p2p.farm.files import Checkout, OutputFile, ReportProgress
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.files import output_folder
-from flamenco_p2p.in_blender.results.marks import has_output_mark
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.frames.frame_state import name_in_folder
 from flamenco_p2p.system import drives

@@ -17,8 +17,9 @@ from itertools import filterfalse, islice
 from typing import Final
 
 from flamenco_p2p.client.peer_blobs import PeerBlobs
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.errors import FarmError, single_error
+from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.jobs import BlenderNeed

@@ -13,7 +13,11 @@ from uuid import NAMESPACE_OID, uuid5
 
 from msgspec.structs import replace
 
-from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable, single_error
+from flamenco_p2p.common.errors import Refused, TemporarilyUnavailable
+from flamenco_p2p.common.formats.image_names import is_image
+from flamenco_p2p.common.frames.output_files import is_video
+from flamenco_p2p.common.units import size_text
+from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.farm.files import (
     JOB_INPUTS,
     Blob,
@@ -31,12 +35,9 @@ from flamenco_p2p.files.blobs.staging import StorageError, StorageFull
 from flamenco_p2p.files.blobs.store import FileChanged
 from flamenco_p2p.files.blobs.workspaces import InputMissing, manifest_files, put_manifest
 from flamenco_p2p.files.images import ImageState, check_image
-from flamenco_p2p.in_blender.formats.image_names import is_image
 from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, place_results, require_files
 from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.rules.frames.image_slices import is_range_file
-from flamenco_p2p.rules.frames.output_files import is_video
-from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.store.reads.files import Holders, JobResult
 from flamenco_p2p.system.background import background
 from flamenco_p2p.transfers.context import TransferContext, TransferPart

@@ -19,7 +19,7 @@ from typing import Final
 from msgspec import structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import JOB_INPUTS, Blob, Checkout, FileLocation, ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey

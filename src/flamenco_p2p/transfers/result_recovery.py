@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence, Set
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.events import AttemptsMerged, JobChanged
 from flamenco_p2p.farm.files import Blob, FileLocation, OutputFile, ReplicaState
 from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK, JobId, TaskKey

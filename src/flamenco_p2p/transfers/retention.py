@@ -20,7 +20,7 @@ from typing import Final
 from msgspec import Struct, field
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, NodeId
 from flamenco_p2p.files.blobs.store import BlobStore

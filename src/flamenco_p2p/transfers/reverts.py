@@ -16,18 +16,18 @@ from collections.abc import Callable, Sequence, Set
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from flamenco_p2p.farm.errors import Conflict, FarmError, Refused
+from flamenco_p2p.common.errors import Conflict, FarmError, Refused
+from flamenco_p2p.common.frames.output_files import is_video
+from flamenco_p2p.common.results.writer import Writer
+from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.farm.files import Blob, OutputFile
 from flamenco_p2p.farm.ids import JobId
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.files import output_folder
-from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.files.reverting import LOST, Place, Standing, makes_room, standing
 from flamenco_p2p.rules.frames.blender_arguments import is_frame_of_video
 from flamenco_p2p.rules.frames.frame_state import IfTaken
 from flamenco_p2p.rules.frames.image_slices import is_range_file
-from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.store.reads.files import JobWithFiles
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.background import repeat

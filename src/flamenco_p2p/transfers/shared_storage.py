@@ -24,10 +24,10 @@ import msgspec
 from flamenco_p2p import clock
 from flamenco_p2p.client.peer_session import PeerSession
 from flamenco_p2p.client.peer_shared_folders import ask_for_view
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.results.ledger import MARKS
 from flamenco_p2p.farm.files import FolderView, ReturnCause, StorageUnfit
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
-from flamenco_p2p.in_blender.results.ledger import MARKS
 from flamenco_p2p.rules.files.transfer_mode import folders_in, is_shared, windows_drives_in
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import read_json, real_path, unused_path, write_atomically

@@ -9,7 +9,7 @@ from typing import Final
 
 from flamenco_p2p import routes
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.events import Event, StallsReported
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.stalls import Purpose, Stall

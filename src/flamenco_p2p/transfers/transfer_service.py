@@ -14,16 +14,16 @@ from msgspec import Struct
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.peer_blobs import PeerBlobs
+from flamenco_p2p.common.notices import jobs as codes
+from flamenco_p2p.common.units import size_text
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.ids import JobId, NodeId
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.notices import jobs as codes
 from flamenco_p2p.files.blobs.checkouts import collect_garbage
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import Workspaces
 from flamenco_p2p.files.folders import RAW_PASSES
 from flamenco_p2p.files.raw_passes import RawPassFolder
-from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.store.reads.files import FileReads
 from flamenco_p2p.system import drives

@@ -14,7 +14,7 @@ from functools import partial
 from typing import BinaryIO, Final
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown
+from flamenco_p2p.common.errors import TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.staging import PartialBlob
 from flamenco_p2p.files.blobs.store import BlobStore

@@ -11,6 +11,8 @@ from typing import Annotated, Any, Final
 import msgspec
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType
 
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.text import normalize_name, truncate
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm.checks import CheckPlan
 from flamenco_p2p.farm.completion import OpenedFile
@@ -27,10 +29,8 @@ from flamenco_p2p.farm.jobs import (
     SetMember,
 )
 from flamenco_p2p.farm.kept import Keep
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.raw_passes import MOST_PASS_SOURCES, PassSource
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import normalize_name, truncate
 from flamenco_p2p.wire import json
 from flamenco_p2p.wire.blender_versions import BlenderNeed, parse_need, render_need
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE, JobCheckout, render_checkout

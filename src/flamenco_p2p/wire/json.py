@@ -8,8 +8,8 @@ from typing import Annotated, Final, TypeVar
 
 import msgspec
 
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.text import UndecodableText, strip_byte_order_mark, truncate
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.text import UndecodableText, strip_byte_order_mark, truncate
 
 T = TypeVar("T")
 

@@ -11,7 +11,7 @@ from typing import Annotated, Any, Final, Literal, TypeVar, Union, cast, get_arg
 
 import msgspec
 
-from flamenco_p2p.farm.text import join_names
+from flamenco_p2p.common.text import join_names
 
 # Released nodes send no code for this, so their words have to do.
 _NO_ROUTE: Final = (b'"There is nothing at this address."', b'"This address does not ')

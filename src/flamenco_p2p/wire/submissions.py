@@ -6,7 +6,7 @@ from typing import Annotated, Any, Final, Literal
 
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType
 
-from flamenco_p2p.farm.notices import Notice
+from flamenco_p2p.common.notices import Notice
 
 FOLDER: Final = "blender-profile"
 """In a job's checkout."""

@@ -10,6 +10,7 @@ from typing import Annotated, Final, Literal
 
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType, structs
 
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm import ids
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm_workers
@@ -20,7 +21,6 @@ from flamenco_p2p.farm.ids import AttemptId, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.job_reports import BlenderCosts, JumpCost, Preparation
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.kept_scenes import SceneOrder, SceneReport
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.wire import json

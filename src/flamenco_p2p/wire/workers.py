@@ -8,11 +8,11 @@ from typing import Final
 
 from msgspec import UNSET, Struct, UnsetType, structs
 
+from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm
 from flamenco_p2p.farm.ids import NodeId, TagId, WorkerId, format_id, parse_id, parse_task_id
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.wire.blender_versions import InstalledBlender, parse_installed, render_installed
 from flamenco_p2p.wire.json import BadBody, Timestamp, decode, optional_time
 from flamenco_p2p.wire.tasks import TaskSummary, render_task_summary

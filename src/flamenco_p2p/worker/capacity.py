@@ -9,8 +9,8 @@ from typing import Final
 
 import psutil
 
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.rules.errors import is_out_of_memory
 from flamenco_p2p.system import resources
 

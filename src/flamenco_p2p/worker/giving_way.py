@@ -21,7 +21,7 @@ from msgspec import Struct
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.worker_client import WorkerClient
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.ids import parse_task_id
 from flamenco_p2p.farm.workers import Availability, Takes, UseSetting
 from flamenco_p2p.rules.workers.machine_use import Judgement, MachineUse, Presence, is_person_there

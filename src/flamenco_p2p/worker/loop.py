@@ -23,8 +23,8 @@ from flamenco_p2p import clock
 from flamenco_p2p.client.answers import AssignedTask, NothingToDo, StateWanted
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.worker_client import WorkerClient
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.config import os_name
-from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.system import resources
 from flamenco_p2p.system.disk import read_json, write_atomically

@@ -6,10 +6,10 @@ import asyncio
 from collections.abc import Sequence
 from pathlib import Path
 
+from flamenco_p2p.common.frames.keys import KEYS_SINCE
+from flamenco_p2p.common.machine.blender_variables import start_script
 from flamenco_p2p.config import load_config
 from flamenco_p2p.files.copy_folder import CopyFolder
-from flamenco_p2p.rules.frames.keys import KEYS_SINCE
-from flamenco_p2p.system.blender_variables import start_script
 from flamenco_p2p.worker.programs import BlenderRequirement, NoBlender, Programs, find_blenders
 
 

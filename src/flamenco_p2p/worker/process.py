@@ -35,9 +35,9 @@ import msgspec
 import psutil
 
 from flamenco_p2p.clock import steady_s
+from flamenco_p2p.common.machine.own_folders import delete_tree, mark_folder
 from flamenco_p2p.system.disk import read_json, write_atomically
 from flamenco_p2p.system.errors import file_error_text, forbids_programs
-from flamenco_p2p.system.own_folders import delete_tree, mark_folder
 
 log = logging.getLogger(__name__)
 

@@ -17,14 +17,14 @@ from typing import Final, Literal, get_args
 
 from msgspec import Struct, field, structs
 
+from flamenco_p2p.common.machine.blender_variables import remembered_blenders
+from flamenco_p2p.common.machine.node_search import user_folder
 from flamenco_p2p.data_folder import cache_folder
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed, RenderDevices
 from flamenco_p2p.farm.software import NO_MORE_PROGRAMS, MorePrograms
 from flamenco_p2p.in_blender import loader
 from flamenco_p2p.rules.errors import error_line
-from flamenco_p2p.system.blender_variables import remembered_blenders
 from flamenco_p2p.system.disk import real_path
-from flamenco_p2p.system.node_search import user_folder
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.system.tools import runs_on
 from flamenco_p2p.worker import process

@@ -17,17 +17,17 @@ from msgspec.structs import replace
 
 from flamenco_p2p import __version__
 from flamenco_p2p.clock import aligned_sleep
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.protocol.scenes import AskBlender
+from flamenco_p2p.common.units import parse_duration
 from flamenco_p2p.config import Config, os_name
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import TaskFileProvider
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.software import NO_MORE_PROGRAMS, MorePrograms
 from flamenco_p2p.farm.workers import TEMPORARY_MARK, UseSetting
-from flamenco_p2p.in_blender.protocol.scenes import AskBlender
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.settings.variables import VariableTable
-from flamenco_p2p.rules.units import parse_duration
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.tools import user_and_host
 from flamenco_p2p.worker import capacity

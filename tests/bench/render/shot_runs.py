@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import quote
 
-from flamenco_p2p.in_blender.formats.pixel_digests import pixel_digest
+from flamenco_p2p.common.formats.pixel_digests import pixel_digest
 from tests.bench.callers import Submitter
 from tests.bench.own_node import OwnNode
 from tests.bench.render.shot_files import animation_command

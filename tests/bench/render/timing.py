@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from rich.console import Console
 
-from flamenco_p2p.in_blender.formats.pixel_digests import pixel_digest
+from flamenco_p2p.common.formats.pixel_digests import pixel_digest
 from tests.bench.callers import Submitter
 from tests.bench.own_node import OwnNode
 

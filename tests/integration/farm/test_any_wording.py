@@ -2,7 +2,7 @@
 
 import pytest
 
-from flamenco_p2p.farm.notices import Notice, errors, words
+from flamenco_p2p.common.notices import Notice, errors, words
 from tests.integration.farm.studio import (
     NO_VIDEO,
     before_each_frame,

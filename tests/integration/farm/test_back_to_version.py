@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
+from flamenco_p2p.common.machine.node_search import read_token
 from flamenco_p2p.files.partial_files import partial_name
-from flamenco_p2p.system.node_search import read_token
 from tests.integration.farm.studio import patiently
 from tests.integration.farm.terminal import Farm
 from tests.integration.farm.test_new_versions import SUBMIT, Shot, pictures, versions

@@ -14,8 +14,8 @@ pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender")]
 IN_BLENDER = """
 import bpy, collections, runpy, time
 runpy.run_path({loader!r})["load"]()
-from flamenco_p2p_in_blender.rendering import open_animation
-from flamenco_p2p_in_blender.rendering.render_session import RenderSession
+from flamenco_p2p_loaded.in_blender.rendering import open_animation
+from flamenco_p2p_loaded.in_blender.rendering.render_session import RenderSession
 scene, seconds = bpy.context.scene, {seconds}
 scene.render.engine, scene.cycles.samples, scene.cycles.use_denoising = "CYCLES", 1, False
 scene.render.resolution_percentage = 1

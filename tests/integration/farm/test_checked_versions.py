@@ -7,8 +7,8 @@ import shutil
 
 import pytest
 
-from flamenco_p2p.in_blender.check import budget
-from flamenco_p2p.in_blender.protocol.keys import KeySet
+from flamenco_p2p.common.check import budget
+from flamenco_p2p.common.protocol.keys import KeySet
 from flamenco_p2p.submit.keys import key_blender
 from flamenco_p2p.submit.keys.key_blender import KeyBlender
 from tests.integration.farm.studio import NO_VIDEO, patiently, run_command, studio_in

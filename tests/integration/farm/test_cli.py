@@ -15,7 +15,7 @@ import pytest
 import zstandard
 
 from flamenco_p2p import __version__
-from flamenco_p2p.system.node_search import DATA_MARK
+from flamenco_p2p.common.machine.node_search import DATA_MARK
 from tests.integration.farm.terminal import LIMIT_S, ORRERY, Farm, read_until
 
 pytestmark = pytest.mark.usefixtures("forked_blender", "forked_bpy", "forked_nodes")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.system.node_search import FOR_ADDON
+from flamenco_p2p.common.machine.node_search import FOR_ADDON
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.studio import copy_known_blenders, final_status
 from tests.integration.farm.terminal import LIMIT_S, Farm, command, environment, read_until

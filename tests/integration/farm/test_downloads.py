@@ -20,11 +20,11 @@ from downloads.program import build_wheel
 from downloads.release_files import DOWNLOADS, obstacles, receipt
 from downloads.tools import write_zip
 from downloads.version import version
+from flamenco_p2p.common.machine.node_search import SUBFOLDER
+from flamenco_p2p.common.machine.own_folders import MARK
+from flamenco_p2p.common.machine.program_folder import package_in, programs_in
 from flamenco_p2p.distribution import packing
 from flamenco_p2p.distribution.archives import addon_name, write_addon_with_node
-from flamenco_p2p.distribution.program_folder import package_in, programs_in
-from flamenco_p2p.system.node_search import SUBFOLDER
-from flamenco_p2p.system.own_folders import MARK
 from tests import NO_POWER
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.terminal import LIMIT_S

@@ -10,7 +10,7 @@ import pytest
 from PIL import Image
 
 import flamenco_p2p
-from flamenco_p2p.in_blender.results.ledger import MARKS
+from flamenco_p2p.common.results.ledger import MARKS
 from tests.integration.farm.studio import P2P, final_status, patiently, save_scene
 from tests.integration.farm.terminal import Farm
 from tests.integration.render.commands.test_ffmpeg import colours

@@ -11,7 +11,7 @@ from typing import Final
 import pytest
 from msgspec import structs
 
-from flamenco_p2p.in_blender.protocol.lines import DEVICES
+from flamenco_p2p.common.protocol.lines import DEVICES
 from flamenco_p2p.system.hardware import GraphicsDrivers
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.programs import DeviceAnswer, find_blenders

@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.common.errors import Conflict
+from flamenco_p2p.common.machine.installed_files import delete_versions
+from flamenco_p2p.common.machine.own_folders import MARK
 from flamenco_p2p.distribution import installer, packing
 from flamenco_p2p.distribution.installation import Installation
-from flamenco_p2p.distribution.installed_files import delete_versions
 from flamenco_p2p.distribution.installer import NewerInstalled, install
-from flamenco_p2p.farm.errors import Conflict
-from flamenco_p2p.system.own_folders import MARK
 from tests.trials.software import interrupted_installer
 
 pytestmark = pytest.mark.linux

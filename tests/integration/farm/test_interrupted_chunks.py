@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from flamenco_p2p.system.own_folders import own_folders_in
+from flamenco_p2p.common.machine.own_folders import own_folders_in
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.studio import NO_VIDEO, before_each_frame, save_scene
 from tests.integration.farm.terminal import LIMIT_S, Farm

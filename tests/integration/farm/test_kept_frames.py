@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from flamenco_p2p.in_blender.results.ledger import MARKS
-from flamenco_p2p.system.node_search import read_token
+from flamenco_p2p.common.machine.node_search import read_token
+from flamenco_p2p.common.results.ledger import MARKS
 from tests.integration.farm import terminal
 from tests.integration.farm.api.requests import Farm
 from tests.integration.farm.studio import P2P, Studio, patiently, save_scenes, studio_in

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.in_blender.formats.pixel_digests import pixel_digest
+from flamenco_p2p.common.formats.pixel_digests import pixel_digest
 from tests.integration.farm.studio import final_status, patiently
 from tests.integration.farm.terminal import Farm
 from tests.integration.farm.test_back_to_version import version

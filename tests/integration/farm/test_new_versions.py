@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 import flamenco_p2p
-from flamenco_p2p.in_blender.formats.pixel_digests import pixel_digest
-from flamenco_p2p.system.node_search import read_token
+from flamenco_p2p.common.formats.pixel_digests import pixel_digest
+from flamenco_p2p.common.machine.node_search import read_token
 from tests.integration.farm.studio import NO_VIDEO, P2P, patiently, run_command, save_scene
 from tests.integration.farm.terminal import Farm
 from tests.integration.farm.test_kept_frames import submit

@@ -17,8 +17,8 @@ import pytest
 import yaml
 from aiohttp import web
 
+from flamenco_p2p.common.machine.node_search import DATA_MARK
 from flamenco_p2p.features.provider.temporary_node import wait_for_warning
-from flamenco_p2p.system.node_search import DATA_MARK
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.running import ROOT
 from tests.integration.farm.studio import Studio, patiently, save_scene, studio_in

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.system.node_search import DATA_MARK, SUBFOLDER
-from flamenco_p2p.system.own_folders import MARK
+from flamenco_p2p.common.machine.node_search import DATA_MARK, SUBFOLDER
+from flamenco_p2p.common.machine.own_folders import MARK
 from tests.integration.farm.terminal import Farm
 from tests.trials.software.strangers import DATA_FILES, DATA_FOLDERS, Strangers
 

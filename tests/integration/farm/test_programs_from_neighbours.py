@@ -17,11 +17,11 @@ import pytest
 from flamenco_p2p import __version__
 from flamenco_p2p.cli.doctor import inspect_machine
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.machine.node_search import read_address
 from flamenco_p2p.distribution.archives import wheel_contents
 from flamenco_p2p.features.software import copies, updates
 from flamenco_p2p.node import RunningNode
 from flamenco_p2p.rules.doctor import run_checks
-from flamenco_p2p.system.node_search import read_address
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.nodes import node
 from tests.integration.farm.studio import patiently, run_command

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.in_blender.results.ledger import MARKS
+from flamenco_p2p.common.results.ledger import MARKS
 from tests.integration.farm.studio import NO_VIDEO
 from tests.integration.farm.test_new_versions import SUBMIT, Shot, versions
 from tests.support.projects.shots import paint

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from blender_asset_tracer.blendfile import BlendFileBlock
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.submit.blend.data_blocks import Blend
 from flamenco_p2p.submit.blend.dependencies import DependencyTracer
 from flamenco_p2p.submit.blend.scan import scan_blend

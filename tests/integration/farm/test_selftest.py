@@ -13,9 +13,9 @@ import pytest
 
 from flamenco_p2p.cli import selftest
 from flamenco_p2p.cli.selftest_report import STEPS
+from flamenco_p2p.common.machine.node_search import DATA_MARK
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.doctor import DoctorFacts
-from flamenco_p2p.system.node_search import DATA_MARK
 from flamenco_p2p.worker.programs import Programs
 from tests.integration.farm.terminal import Farm
 

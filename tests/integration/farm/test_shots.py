@@ -15,9 +15,9 @@ import pytest
 import flamenco_p2p
 from blender_addon.core.find_node import DATA_DIR, own_node
 from blender_addon.core.watch import Watch
+from flamenco_p2p.common.machine.node_search import read_token
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.submit import job_settings
-from flamenco_p2p.system.node_search import read_token
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.studio import NO_VIDEO, ONE_TRY, P2P, patiently, save_scenes
 from tests.integration.farm.terminal import LIMIT_S, Farm

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.machine.node_search import ADDRESS_FILE
 from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.library.lookup import connected_node
 from flamenco_p2p.library.target import NodeNotRunning, TargetNode
-from flamenco_p2p.system.node_search import ADDRESS_FILE
 from tests.integration.farm.nodes import node
 
 

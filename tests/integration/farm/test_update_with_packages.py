@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+from packaging.tags import sys_tags
+
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.machine.node_search import read_address
 from flamenco_p2p.distribution.archives import wheel_contents
-from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.features.software import updates
-from flamenco_p2p.system.node_search import read_address
-from flamenco_p2p.vendor.packaging.tags import sys_tags
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.studio import run_command
 from tests.integration.farm.test_programs_from_neighbours import command, fetch_report, process

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from flamenco_p2p.system.node_search import read_address
+from flamenco_p2p.common.machine.node_search import read_address
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.terminal import LIMIT_S, command, environment
 from tests.support.forked_nodes import start_process

@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import BrowserContext, Page, expect
 
-from flamenco_p2p.distribution import addon_notes
+from flamenco_p2p.common.machine import addon_notes
 from flamenco_p2p.features.removal.rules import Stage
 from flamenco_p2p.features.removal.service import STAGE_NOTE
 from tests.integration.page.conftest import OpenTab

@@ -20,9 +20,9 @@ from msgspec import msgpack
 
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.replication.pending import AppliedTables, Proposals
+from flamenco_p2p.common.errors import NotManager, Refused
 from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.decisions import Envelope, MergeRows, RaiseLevel
-from flamenco_p2p.farm.errors import NotManager, Refused
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft.effects import Proposed
 from flamenco_p2p.raft.generation_order import common_index

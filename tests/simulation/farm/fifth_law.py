@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from contextlib import contextmanager
 
-from flamenco_p2p.in_blender.results.writer import is_backup
+from flamenco_p2p.common.results.writer import is_backup
 from tests.simulation.farm.artist import PAINTED, visible_files
 from tests.simulation.farm.record import Broken
 

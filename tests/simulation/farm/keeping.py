@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import FIRST_EPOCH
 from flamenco_p2p.farm.kept import FrameFiles, Keep

@@ -15,10 +15,10 @@ from contextlib import suppress
 from pathlib import Path
 
 from flamenco_p2p.api.files import outputs
-from flamenco_p2p.farm.errors import Unknown
+from flamenco_p2p.common.errors import Unknown
+from flamenco_p2p.common.notices.remarks import KEPT_DIFFERS
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.job_reports import JobState
-from flamenco_p2p.farm.notices.remarks import KEPT_DIFFERS
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.store.tables import state_hash

@@ -8,11 +8,11 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import NamedTuple
 from unittest.mock import AsyncMock, patch
 
+from flamenco_p2p.common.results import file_operations, writer
+from flamenco_p2p.common.results.ledger import SharedLedger
+from flamenco_p2p.common.results.writer import Writer
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK
 from flamenco_p2p.farm.job_decisions import NoteSetRequest
-from flamenco_p2p.in_blender.results import file_operations, writer
-from flamenco_p2p.in_blender.results.ledger import SharedLedger
-from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.manager.work.lost_attempts import LostAttempts
 from flamenco_p2p.rules.frames.frame_count import FrameShares, frame_shares
 from flamenco_p2p.rules.frames.frame_state import IfTaken

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from unittest.mock import patch
 
+from flamenco_p2p.common.errors import FarmError, TemporarilyUnavailable
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm.errors import FarmError, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.files.artifacts.previews import Thumbnails
 from flamenco_p2p.files.artifacts.store import ArtifactFolder

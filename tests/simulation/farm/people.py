@@ -10,8 +10,8 @@ from msgspec import UNSET, json, structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.api.jobs import jobs as api
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.checks import CheckedFrame, CheckPlan
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.jobs import JobSpec, SetMember
 from flamenco_p2p.farm.journal import Requester, requested_by

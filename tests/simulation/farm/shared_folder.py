@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from flamenco_p2p.in_blender.results.staging import new_staging_name, put_staged_in_place
+from flamenco_p2p.common.results.staging import new_staging_name, put_staged_in_place
 from flamenco_p2p.worker.blender.staged_files import delete_staging
 from flamenco_p2p.worker.commands.video_files import put_videos_in_place, states_of
 

@@ -7,12 +7,12 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from unittest.mock import patch
 
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.results import writer
+from flamenco_p2p.common.results.ledger import MARKS
+from flamenco_p2p.common.results.marks import set_output_mark
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.in_blender.results import writer
-from flamenco_p2p.in_blender.results.ledger import MARKS
-from flamenco_p2p.in_blender.results.marks import set_output_mark
 from tests.simulation.farm import laws, people, sixth_law, submitting
 from tests.simulation.farm.artist import Artist, FileTimes, visible_files
 from tests.simulation.farm.artist_scenario import FILE_CHANGES, KILL, PROJECT_CHANGES, RIVAL

@@ -13,7 +13,7 @@ import msgspec
 
 from flamenco_p2p import clock
 from flamenco_p2p.api.files.outputs import fetch_job_outputs
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.ids import format_id, parse_id
 from flamenco_p2p.farm.jobs import JobSpec

@@ -11,14 +11,14 @@ from pathlib import Path
 from msgspec import json, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, FarmError, Refused
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.notices.remarks import KEPT_DIFFERS
 from flamenco_p2p.farm.decisions import SignOnWorker
-from flamenco_p2p.farm.errors import Conflict, FarmError, Refused
 from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, OutputFile, ReplicaState, ReturnCause
 from flamenco_p2p.farm.files import TaskFilesRequest as FilesRequest
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import Assignment
-from flamenco_p2p.farm.notices import Notice
-from flamenco_p2p.farm.notices.remarks import KEPT_DIFFERS
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.system import drives

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from flamenco_p2p.common.protocol.keys import FrameKey, KeySet
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
 from flamenco_p2p.farm.jobs import PassOrder
@@ -11,7 +12,6 @@ from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.in_blender.costs import Costs
 from flamenco_p2p.in_blender.holds.equal_frames import EqualFrames
 from flamenco_p2p.in_blender.holds.key_budget import KeyBudget
-from flamenco_p2p.in_blender.protocol.keys import FrameKey, KeySet
 from flamenco_p2p.in_blender.raw_passes.saving_cost import SavingCost
 from flamenco_p2p.rules.frames.batches import BATCH_LIMIT_S
 from tests.simulation.plan.cases import OPENING_S, Case

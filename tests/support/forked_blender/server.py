@@ -108,9 +108,9 @@ def import_package():
     loader = runpy.run_path(str(PACKAGE / "loader.py"))
     loader["load"]()
     name = loader["NAME"]
-    for found in walk_packages([str(PACKAGE)], f"{name}."):
+    for found in walk_packages([str(PACKAGE)], f"{name}.in_blender."):
         import_module(found.name)
-    import_module(f"{name}.keys.files").colour_configuration()
+    import_module(f"{name}.in_blender.keys.files").colour_configuration()
     with suppress(ImportError):  # since 4.2, Blender imports this when it opens its first file
         import_module("bl_pkg.cli.blender_ext")
     return {one: sys.modules.pop(one) for one in [*sys.modules] if one.startswith(name)}

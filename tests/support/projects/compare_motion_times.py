@@ -17,7 +17,7 @@ from in_blender import use_quick_eevee
 loader, engine, folder = sys.argv[sys.argv.index("--") + 1 :]
 bpy.ops.wm.read_homefile(use_factory_startup=True)
 runpy.run_path(loader)["load"]()
-motion_times = import_module("flamenco_p2p_in_blender.scene.motion_times").motion_times
+motion_times = import_module("flamenco_p2p_loaded.in_blender.scene.motion_times").motion_times
 scene, layer = bpy.context.scene, bpy.context.view_layer
 render = scene.render
 

@@ -13,7 +13,7 @@ from images_in_ranges import FRAME, plain_scene
 
 def judge_settings():
     """Return why scenes with unknown things are not shared."""
-    from flamenco_p2p_in_blender.ranges.range_limits import why_in_one_piece
+    from flamenco_p2p_loaded.in_blender.ranges.range_limits import why_in_one_piece
 
     scene = plain_scene()
     why = functools.partial(why_in_one_piece, scene)

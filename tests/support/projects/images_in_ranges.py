@@ -20,9 +20,9 @@ from in_blender import add_compositor, add_file_output
 LOADER = Path(__file__).parents[3] / "src/flamenco_p2p/in_blender/loader.py"
 calls = runpy.run_path(str(LOADER))["load"]()
 
-from flamenco_p2p_in_blender.outputs import render_outputs  # noqa: E402
-from flamenco_p2p_in_blender.ranges import range_rendering  # noqa: E402
-from flamenco_p2p_in_blender.rendering import render_calls  # noqa: E402
+from flamenco_p2p_loaded.in_blender.outputs import render_outputs  # noqa: E402
+from flamenco_p2p_loaded.in_blender.ranges import range_rendering  # noqa: E402
+from flamenco_p2p_loaded.in_blender.rendering import render_calls  # noqa: E402
 
 FRAME = 3
 SCENES = {}

@@ -109,7 +109,7 @@ def evaluate_settings(scene: Any, blendfile: str, settings: str) -> tuple[dict[s
     runpy.run_path(str(Path(__file__).parents[3] / "src/flamenco_p2p/in_blender/loader.py"))[
         "load"
     ]()
-    from flamenco_p2p_in_blender.submission import setting_values
+    from flamenco_p2p_loaded.in_blender.submission import setting_values
 
     bpy.context.window.scene = scene
     names = setting_values.names_for(bpy, blendfile, "job")

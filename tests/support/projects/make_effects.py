@@ -16,7 +16,7 @@ from in_blender import add_camera, add_effect, add_file_output
 
 runpy.run_path(str(Path(__file__).parents[3] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
 
-from flamenco_p2p_in_blender.scene.compositor import composed_layers, composed_scenes  # noqa: E402
+from flamenco_p2p_loaded.in_blender.scene.compositor import composed_layers, composed_scenes  # noqa: E402
 
 rendered = []
 

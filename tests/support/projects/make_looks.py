@@ -13,8 +13,8 @@ import bpy
 
 shared = runpy.run_path(str(Path(__file__).with_name("make_versions.py")))
 CHEAP_PASSES = """import sys
-if "flamenco_p2p_in_blender" in sys.modules:
-    from flamenco_p2p_in_blender.raw_passes import saving_cost
+if "flamenco_p2p_loaded" in sys.modules:
+    from flamenco_p2p_loaded.in_blender.raw_passes import saving_cost
     saving_cost._MOST_SHARE = saving_cost._SHARE_OF_STALL = 1e9
 """
 """With this script, the speed of the machine does not decide which tiny frames keep passes."""

@@ -13,7 +13,7 @@ import bpy
 
 runpy.run_path(str(Path(__file__).parents[3] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
 
-from flamenco_p2p_in_blender.scene import simulations  # noqa: E402
+from flamenco_p2p_loaded.in_blender.scene import simulations  # noqa: E402
 
 FRAMES = 3
 

@@ -10,7 +10,7 @@ import bpy
 
 runpy.run_path(str(Path(__file__).parents[3] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
 
-from flamenco_p2p_in_blender.scene.simulation_zones import simulated_by_nodes  # noqa: E402
+from flamenco_p2p_loaded.in_blender.scene.simulation_zones import simulated_by_nodes  # noqa: E402
 
 folder = Path(sys.argv[-1])
 scenes = runpy.run_path(str(Path(__file__).parents[2] / "trials/holds/scenes.py"))

@@ -12,7 +12,7 @@ import bpy
 
 runpy.run_path(str(Path(__file__).parents[3] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
 
-from flamenco_p2p_in_blender.submission.stored_variants import write_variants  # noqa: E402
+from flamenco_p2p_loaded.common.jobs.stored_variants import write_variants  # noqa: E402
 
 VARIANTS = {
     "red": {'objects["Cube"].material_slots[0].material': 'materials["Red"]'},

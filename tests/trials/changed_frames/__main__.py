@@ -10,8 +10,8 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
+from flamenco_p2p.common.frames.keys import known_pictures
 from flamenco_p2p.rules.changes.comparison import MAIN, Changes, compare
-from flamenco_p2p.rules.frames.keys import known_pictures
 from flamenco_p2p.submit.blend.dependencies import DependencyTracer
 from flamenco_p2p.submit.blend.inventory import read_inventory
 from tests.trials.changed_frames import EDITS, in_place

@@ -14,11 +14,11 @@ runpy.run_path(str(Path(__file__).parents[3] / "src/flamenco_p2p/in_blender/load
 
 
 def of_farm(module):
-    return importlib.import_module(f"flamenco_p2p_in_blender.{module}")
+    return importlib.import_module(f"flamenco_p2p_loaded.in_blender.{module}")
 
 
 make_keys = of_farm("keys.key_pass").make_keys
-NoKeys = of_farm("protocol.keys").NoKeys
+NoKeys = importlib.import_module("flamenco_p2p_loaded.common.protocol.keys").NoKeys
 
 
 def new_scene(folder, engine="CYCLES"):

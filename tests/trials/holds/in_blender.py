@@ -12,12 +12,12 @@ import bpy
 
 runpy.run_path(str(Path(__file__).parents[3] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
 
-from flamenco_p2p_in_blender.check.miniatures import render_miniatures  # noqa: E402
-from flamenco_p2p_in_blender.costs import Costs  # noqa: E402
-from flamenco_p2p_in_blender.formats.image_metadata import edited_header  # noqa: E402
-from flamenco_p2p_in_blender.keys.key_pass import make_keys  # noqa: E402
-from flamenco_p2p_in_blender.protocol.keys import NoKeys  # noqa: E402
-from flamenco_p2p_in_blender.rendering.frame_sequence import FrameSequence  # noqa: E402
+from flamenco_p2p_loaded.common.formats.image_metadata import edited_header  # noqa: E402
+from flamenco_p2p_loaded.common.protocol.keys import NoKeys  # noqa: E402
+from flamenco_p2p_loaded.in_blender.check.miniatures import render_miniatures  # noqa: E402
+from flamenco_p2p_loaded.in_blender.costs import Costs  # noqa: E402
+from flamenco_p2p_loaded.in_blender.keys.key_pass import make_keys  # noqa: E402
+from flamenco_p2p_loaded.in_blender.rendering.frame_sequence import FrameSequence  # noqa: E402
 
 folder, wanted = sys.argv[sys.argv.index("--") + 1 :]
 scenes = runpy.run_path(str(Path(__file__).with_name("scenes.py")))

@@ -11,8 +11,8 @@ from pathlib import Path
 from random import Random
 
 import bpy
-from flamenco_p2p_in_blender.ranges.range_limits import why_in_one_piece
-from flamenco_p2p_in_blender.scene import judged_settings as settings
+from flamenco_p2p_loaded.in_blender.ranges.range_limits import why_in_one_piece
+from flamenco_p2p_loaded.in_blender.scene import judged_settings as settings
 
 package, results = map(Path, sys.argv[sys.argv.index("--") + 1 :])
 scenes, lane = (

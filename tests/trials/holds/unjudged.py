@@ -19,7 +19,7 @@ import bpy
 
 runpy.run_path(str(Path(__file__).parents[3] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
 
-from flamenco_p2p_in_blender.scene import judged_settings  # noqa: E402
+from flamenco_p2p_loaded.in_blender.scene import judged_settings  # noqa: E402
 
 TREES = ("Geometry", "Shader", "Compositor", "Texture")
 

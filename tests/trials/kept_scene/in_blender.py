@@ -6,6 +6,7 @@ import sys
 import tempfile
 from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
+from importlib import import_module
 from pathlib import Path
 from random import Random
 
@@ -22,7 +23,7 @@ from tests.trials.kept_scene.rich_scene import FRAMES, move
 safe_scenes = of_farm("kept_scene.safe_scenes")
 GraphWatch = of_farm("kept_scene.graph_watch").GraphWatch
 call_animation = of_farm("rendering.render_calls").call_animation
-edited_header = of_farm("formats.image_metadata").edited_header
+edited_header = import_module("flamenco_p2p_loaded.common.formats.image_metadata").edited_header
 
 RANDOM_SCENES = 300
 

@@ -18,11 +18,11 @@ import bpy
 HERE = Path(__file__).parent
 runpy.run_path(str(HERE.parents[2] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
 
-from flamenco_p2p_in_blender.keys.key_pass import make_keys  # noqa: E402
-from flamenco_p2p_in_blender.protocol.keys import NoKeys  # noqa: E402
-from flamenco_p2p_in_blender.raw_passes import frame_passes, saving_cost  # noqa: E402
-from flamenco_p2p_in_blender.rendering import open_animation  # noqa: E402
-from flamenco_p2p_in_blender.rendering.render_session import RenderSession  # noqa: E402
+from flamenco_p2p_loaded.common.protocol.keys import NoKeys  # noqa: E402
+from flamenco_p2p_loaded.in_blender.keys.key_pass import make_keys  # noqa: E402
+from flamenco_p2p_loaded.in_blender.raw_passes import frame_passes, saving_cost  # noqa: E402
+from flamenco_p2p_loaded.in_blender.rendering import open_animation  # noqa: E402
+from flamenco_p2p_loaded.in_blender.rendering.render_session import RenderSession  # noqa: E402
 
 folder, wanted = sys.argv[sys.argv.index("--") + 1 :]
 scenes = runpy.run_path(str(HERE.parent / "holds/scenes.py"))

@@ -15,10 +15,10 @@ from in_blender import add_compositor, add_file_output, set_quick_rendering
 
 # Without these, the speed of the machine would decide on keys, miniatures and raw passes.
 WITHOUT_BUDGETS = """import sys
-if "flamenco_p2p_in_blender" in sys.modules:
-    from flamenco_p2p_in_blender.check import budget
-    from flamenco_p2p_in_blender.holds import key_search
-    from flamenco_p2p_in_blender.raw_passes import saving_cost
+if "flamenco_p2p_loaded" in sys.modules:
+    from flamenco_p2p_loaded.common.check import budget
+    from flamenco_p2p_loaded.in_blender.holds import key_search
+    from flamenco_p2p_loaded.in_blender.raw_passes import saving_cost
     key_search.KeyBudget._available_s = lambda *_, **__: 1000
     budget.time_for_miniatures_s = lambda *_: 1000
     saving_cost._MOST_SHARE = saving_cost._SHARE_OF_STALL = float("inf")

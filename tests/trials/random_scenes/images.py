@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from contextlib import AsyncExitStack
 from pathlib import Path
 
-from flamenco_p2p.farm.errors import single_error
+from flamenco_p2p.farm.error_groups import single_error
 from tests.bench.many_workers import farm_of
 from tests.bench.own_node import OwnNode
 from tests.integration.farm.test_one_image import differences

@@ -14,10 +14,10 @@ from random import Random
 import msgspec
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import Proposer
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId, uuid7
 from flamenco_p2p.farm.jobs import JobSpec
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, WorkerStatus

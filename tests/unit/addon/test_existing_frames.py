@@ -11,7 +11,7 @@ from blender_addon.core.errors import FarmError
 from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import Node
 from blender_addon.core.submission import FramesExist, JobRequest, request_for_missing
-from flamenco_p2p.in_blender.results.marks import set_output_mark
+from flamenco_p2p.common.results.marks import set_output_mark
 from flamenco_p2p.in_blender.submission.scene_output import SceneOutput
 
 pytestmark = pytest.mark.on_windows

@@ -15,9 +15,9 @@ from blender_addon.core.errors import NodeUnreachable
 from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import Node, data_folders, own_node, recorded_program
 from flamenco_p2p import data_folder
+from flamenco_p2p.common.machine import node_search
 from flamenco_p2p.data_folder import DataFolder, default_folder
 from flamenco_p2p.distribution.archives import FOLDER, ORIGIN_FILE, addon_archive
-from flamenco_p2p.system import node_search
 
 pytestmark = pytest.mark.on_windows
 

@@ -17,10 +17,10 @@ from blender_addon.core import own_node, own_program, processes
 from blender_addon.core.background import ProgressReporter
 from blender_addon.core.errors import FarmError
 from blender_addon.core.own_node import NO_DOWNLOAD, read_setup, start_node
-from flamenco_p2p.distribution.addon_notes import note_origin, noted_paths, program_from_addon
-from flamenco_p2p.farm.versions import version_key
-from flamenco_p2p.system.blender_variables import remembered_blenders
-from flamenco_p2p.system.node_search import DATA_MARK, LEFT_FARMS_FILE, user_folder
+from flamenco_p2p.common.machine.addon_notes import note_origin, noted_paths, program_from_addon
+from flamenco_p2p.common.machine.blender_variables import remembered_blenders
+from flamenco_p2p.common.machine.node_search import DATA_MARK, LEFT_FARMS_FILE, user_folder
+from flamenco_p2p.common.versions import version_key
 from flamenco_p2p.worker.programs import blender_candidates
 
 pytestmark = [pytest.mark.on_windows, pytest.mark.linux]

@@ -17,7 +17,7 @@ from blender_addon.core.errors import FarmError
 from blender_addon.core.own_node import start_node
 from blender_addon.core.problem_report import make_report
 from blender_addon.core.watch import View
-from flamenco_p2p.system.node_search import DATA_MARK, NODE_FILE
+from flamenco_p2p.common.machine.node_search import DATA_MARK, NODE_FILE
 
 pytestmark = pytest.mark.on_windows
 

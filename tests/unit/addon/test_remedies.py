@@ -18,7 +18,7 @@ from blender_addon.core.remedies import (
     superseded_job,
 )
 from blender_addon.core.watch import has_stopped
-from flamenco_p2p.submit.new_job import NewJob
+from flamenco_p2p.common.jobs.new_job import NewJob
 
 FAILED = {
     "state": "failed", "failure": "The scene has no camera.", "can_retry": True,

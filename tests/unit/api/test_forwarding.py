@@ -14,7 +14,7 @@ from aiohttp import web
 
 from flamenco_p2p.api import forwarding
 from flamenco_p2p.api.request_context import FORWARDED, FORWARDED_FOR, requested_wait_s
-from flamenco_p2p.farm.errors import Conflict, NotManager, TemporarilyUnavailable
+from flamenco_p2p.common.errors import Conflict, NotManager, TemporarilyUnavailable
 from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.wire.route import Route, Routing
 from tests.support.leftovers import leaving_nothing_behind

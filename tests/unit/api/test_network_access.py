@@ -17,7 +17,7 @@ from flamenco_p2p.api.access import (
     is_local_host_name,
     network_access_middleware,
 )
-from flamenco_p2p.farm.errors import NotAllowed
+from flamenco_p2p.common.errors import NotAllowed
 from flamenco_p2p.system.networks import Networks
 
 NAMES = frozenset({"anna", "anna.studio.example"})

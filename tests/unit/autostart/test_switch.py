@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.autostart import linux, macos, switch, windows
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 
 COMMAND = ("/opt/flamenco-p2p", "--autostarted")
 RUN_KEY = r"HKCU\Software\Microsoft\Windows\CurrentVersion\Run"

@@ -9,7 +9,7 @@ import pytest
 from flamenco_p2p.cli.cluster import find_other_farm, role_label
 from flamenco_p2p.cli.status import status_lines
 from flamenco_p2p.client.base_client import as_record
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.wire.farm_info import Cluster
 
 ANNA = {"id": "a", "name": "anna", "role": "leader", "online": True}

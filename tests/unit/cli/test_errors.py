@@ -16,7 +16,7 @@ from flamenco_p2p.cli.command_list import COMMANDS, find_commands
 from flamenco_p2p.cli.errors import TRACEBACK_FILE, ErrorReportingGroup
 from flamenco_p2p.cli.program import import_command, program
 from flamenco_p2p.cli.target import data_dir_option
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 
 
 def group(command: Callable[[], None]) -> click.Group:

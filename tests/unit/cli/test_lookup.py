@@ -12,7 +12,7 @@ from flamenco_p2p.cli.farm_requests import find_task, tasks_by_id
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.errors import FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.library.lookup import connected_node, find_job
 
 OLD = "01a209b1-5dea-73b8-856d-e61c4e000000"

@@ -14,7 +14,7 @@ from rich.text import Text
 from flamenco_p2p.cli import output, tables
 from flamenco_p2p.cli.errors import ErrorReportingGroup
 from flamenco_p2p.cli.node.log_setup import node_log
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 
 CONTROLS = "a\x1b[2J\x1b]0;title\x07b\x9b1Ac\u202ed\ud800\x7f"
 ESCAPED = "a\\x1b[2J\\x1b]0;title\\x07b\\x9b1Ac\\u202ed\\ud800\\x7f"

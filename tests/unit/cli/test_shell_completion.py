@@ -9,7 +9,7 @@ import click
 import pytest
 
 from flamenco_p2p.cli import options
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 
 Complete = Callable[[click.Context, click.Parameter, str], list[str]]
 CONTEXT = click.Context(click.Command("test"))

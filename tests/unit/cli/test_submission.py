@@ -12,8 +12,8 @@ from msgspec import Raw
 
 from flamenco_p2p.cli import submission as command
 from flamenco_p2p.cli.target import TargetNode
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.notices import warnings
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.notices import warnings
 from flamenco_p2p.library import submission
 from flamenco_p2p.submit import problems
 from flamenco_p2p.wire.submissions import Submission, SubmissionError, SubmissionWanted

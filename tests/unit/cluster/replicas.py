@@ -13,10 +13,10 @@ from flamenco_p2p.cluster.persistence.recovery import RAFT_DB, SNAPSHOT_FOLDER, 
 from flamenco_p2p.cluster.replication.consistency_check import ConsistencyCheck
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.cluster.snapshots import SnapshotSchedule, SnapshotStore
+from flamenco_p2p.common.errors import FarmError, NotManager
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import Applied
-from flamenco_p2p.farm.errors import FarmError, NotManager
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import JobId, NodeId, new_job_id
 from flamenco_p2p.farm.jobs import JobSpec

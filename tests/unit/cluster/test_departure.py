@@ -12,12 +12,12 @@ from flamenco_p2p.cluster import upkeep as departure_module
 from flamenco_p2p.cluster.membership import FARMS_TO_REJOIN, Membership
 from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
 from flamenco_p2p.cluster.upkeep import Departure
+from flamenco_p2p.common.errors import FarmError, NodeRestarting, TemporarilyUnavailable
+from flamenco_p2p.common.machine.node_search import LEFT_FARMS_FILE
 from flamenco_p2p.config import Config
 from flamenco_p2p.data_folder import Identity
-from flamenco_p2p.farm.errors import FarmError, NodeRestarting, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import FarmId
 from flamenco_p2p.raft import voter_selection
-from flamenco_p2p.system.node_search import LEFT_FARMS_FILE
 from tests.unit.cluster.replicas import Member, Network, alone, node_id, up
 
 FARM = FarmId(b"the farm" * 2)

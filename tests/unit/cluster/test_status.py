@@ -9,7 +9,7 @@ import pytest
 
 from flamenco_p2p.cluster import status
 from flamenco_p2p.cluster.status import ClusterStatus
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
+from flamenco_p2p.common.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft.effects import MemberRole
 

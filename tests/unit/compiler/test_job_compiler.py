@@ -9,8 +9,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from flamenco_p2p.common.errors import Outdated
 from flamenco_p2p.compiler.job_compiler import JobCompiler, ScriptFailed, UnknownJobType
-from flamenco_p2p.farm.errors import Outdated
 from tests.unit.compiler.conftest import SMALL, SOUND, names_of_tasks, tasks_of
 from tests.unit.jobtypes.in_this_process import SHIPPED, request
 from tests.unit.jobtypes.test_golden import SAMPLE

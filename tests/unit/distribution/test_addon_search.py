@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.distribution import addon_notes
+from flamenco_p2p.common.machine import addon_notes
+from flamenco_p2p.common.machine.blender_variables import remember_blender
+from flamenco_p2p.common.machine.node_search import user_folder
 from flamenco_p2p.distribution.addon_search import is_in_any_blender
-from flamenco_p2p.system.blender_variables import remember_blender
-from flamenco_p2p.system.node_search import user_folder
 
 pytestmark = pytest.mark.linux
 

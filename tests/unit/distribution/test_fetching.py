@@ -9,10 +9,10 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.distribution import fetching
 from flamenco_p2p.distribution.fetching import fetch
 from flamenco_p2p.distribution.packing import zipped
-from flamenco_p2p.farm.errors import Conflict
 
 WHEEL = zipped({"tiny.py": b"tiny"})
 SHA = hashlib.sha256(WHEEL).hexdigest()

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.common.machine.installed_files import write_list
+from flamenco_p2p.common.machine.own_folders import make_folder
 from flamenco_p2p.distribution import installation
 from flamenco_p2p.distribution.installation import Installation
-from flamenco_p2p.distribution.installed_files import write_list
 from flamenco_p2p.distribution.replacing import files_in
-from flamenco_p2p.system.own_folders import make_folder
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="other systems have an installer")
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.distribution import addon_notes
+from flamenco_p2p.common.machine import addon_notes
 from flamenco_p2p.features.removal import service
 from flamenco_p2p.features.removal.rules import Stage, after_search, may_open_page
 from flamenco_p2p.features.removal.service import STAGE_NOTE, RemovalService

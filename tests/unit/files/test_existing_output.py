@@ -11,10 +11,10 @@ from typing import Any
 
 import pytest
 
+from flamenco_p2p.common.results.marks import set_output_mark
 from flamenco_p2p.farm.files import Retouches
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.files.existing_output import existing_output
-from flamenco_p2p.in_blender.results.marks import set_output_mark
 from flamenco_p2p.rules.files.file_names import InvalidPath
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.wire.files.transferred_files import ExistingOutput, ExistingOutputWanted

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.files.blend_file import check_blend_file, missing_content, placeholder_of
 
 pytestmark = pytest.mark.on_windows

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from flamenco_p2p.common.results.marks import set_output_mark
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.files.output_folder import (
@@ -20,7 +21,6 @@ from flamenco_p2p.files.output_folder import (
     Unwritable,
     deliver_file,
 )
-from flamenco_p2p.in_blender.results.marks import set_output_mark
 from flamenco_p2p.rules.files.file_names import InvalidPath
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from tests.support.failing_calls import where_calls_fail

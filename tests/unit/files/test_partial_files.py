@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.common.results.staging import new_staging_name, put_staged_in_place
 from flamenco_p2p.files.partial_files import partial_path
-from flamenco_p2p.in_blender.results.staging import new_staging_name, put_staged_in_place
 from flamenco_p2p.worker.video.frames import find_frames
 from tests.unit.files.blobs.test_store import blob_of
 from tests.unit.files.test_output_folder import JOB, OutputFolder, home

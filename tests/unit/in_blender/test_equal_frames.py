@@ -3,9 +3,9 @@
 import json
 from dataclasses import dataclass
 
+from flamenco_p2p.common.protocol.keys import FrameKey, KeySet
 from flamenco_p2p.in_blender.holds.equal_frames import EqualFrames
 from flamenco_p2p.in_blender.holds.kept_pictures import KeptPictures
-from flamenco_p2p.in_blender.protocol.keys import FrameKey, KeySet
 
 
 def equal_frames(letters: str) -> EqualFrames:

@@ -7,9 +7,9 @@ import os
 
 import pytest
 
-from flamenco_p2p.in_blender.results.file_operations import PIECE_BYTES
-from flamenco_p2p.in_blender.results.ledger import MARKS, digest_of, ledger_of
-from flamenco_p2p.in_blender.results.marks import has_output_mark, set_output_mark
+from flamenco_p2p.common.results.file_operations import PIECE_BYTES
+from flamenco_p2p.common.results.ledger import MARKS, digest_of, ledger_of
+from flamenco_p2p.common.results.marks import has_output_mark, set_output_mark
 
 pytestmark = pytest.mark.on_windows
 

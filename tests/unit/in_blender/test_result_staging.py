@@ -6,8 +6,8 @@ import os
 
 import pytest
 
-from flamenco_p2p.in_blender.results.ledger import MARKS
-from flamenco_p2p.in_blender.results.staging import (
+from flamenco_p2p.common.results.ledger import MARKS
+from flamenco_p2p.common.results.staging import (
     discard_staged,
     new_staging_name,
     put_staged_in_place,

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.in_blender.results import file_operations
-from flamenco_p2p.in_blender.results.ledger import SharedLedger
-from flamenco_p2p.in_blender.results.places import Place, SetAside
-from flamenco_p2p.in_blender.results.writer import UNFINISHED, Writer, is_backup, version_of
+from flamenco_p2p.common.results import file_operations
+from flamenco_p2p.common.results.ledger import SharedLedger
+from flamenco_p2p.common.results.places import Place, SetAside
+from flamenco_p2p.common.results.writer import UNFINISHED, Writer, is_backup, version_of
 
 pytestmark = pytest.mark.on_windows
 

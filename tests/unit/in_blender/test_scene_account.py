@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.in_blender.check import budget
+from flamenco_p2p.common.check import budget
 from flamenco_p2p.in_blender.costs import Costs
 from flamenco_p2p.in_blender.kept_scene.account import Account
 

@@ -8,13 +8,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.farm.notices import said
-from flamenco_p2p.in_blender.formats.windows_names import (
+from flamenco_p2p.common.formats.windows_names import (
     MAX_PATH,
     template_with_stand_ins,
     with_stand_ins,
     without_stand_ins,
 )
+from flamenco_p2p.common.notices import said
 from flamenco_p2p.rules.errors import join_errors, remedy_for
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
 from flamenco_p2p.rules.files.checkout_layout import CheckoutLayout

@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.client.base_client import as_record
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.jobs.new_job import local_time_zone
 from flamenco_p2p.library.job_builder import (
     JobRequest,
     Scene,
@@ -16,7 +17,6 @@ from flamenco_p2p.library.job_builder import (
     output_folder,
     require_blender,
 )
-from flamenco_p2p.submit.new_job import local_time_zone
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 

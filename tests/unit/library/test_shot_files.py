@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.library.shot_files import find_shots, names_many, shot_names
 
 pytestmark = pytest.mark.on_windows

@@ -6,13 +6,13 @@ Level 14 stores only released sentences. At level 15 it must not need them.
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.notices import Notice, causes, errors, remarks, warnings, words
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.decisions import SetWorkerStatus
 from flamenco_p2p.farm.ids import TaskKey, format_id
 from flamenco_p2p.farm.job_reports import RepairKind
 from flamenco_p2p.farm.levels import CAUSES
-from flamenco_p2p.farm.notices import Notice, causes, errors, remarks, warnings, words
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.rules.errors import join_errors
 from flamenco_p2p.rules.jobs.job_summary import job_summary

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Unknown
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.events import FarmStatusChanged
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey
 from flamenco_p2p.farm.statuses import FarmStatus, WorkerStatus

@@ -8,10 +8,10 @@ import pytest
 from msgspec import structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import NotAllowed
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.errors import NotAllowed
 from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, NotManager
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import AnyDecision, Applied
-from flamenco_p2p.farm.errors import Conflict, NotManager
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import FailTask
 from flamenco_p2p.farm.jobs import SetMember

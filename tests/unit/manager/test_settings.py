@@ -9,9 +9,9 @@ import pytest
 from msgspec import json
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm.decisions import Applied
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.events import SettingsChanged
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.rules.settings.farm_settings import encode_value

@@ -9,7 +9,7 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.node_key import sign_with_link, verifier_of_link
-from flamenco_p2p.farm.errors import NotAllowed
+from flamenco_p2p.common.errors import NotAllowed
 from flamenco_p2p.farm.lock import Link
 from flamenco_p2p.manager.lock import MAX_WRONG_CODES, WaitingRoom
 from flamenco_p2p.rules.lock import CodeProofs, code_proofs, parse_secret

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.farm.errors import NotManager
+from flamenco_p2p.common.errors import NotManager
 from flamenco_p2p.manager.live_state import Waiter, WakeUps
 from tests.unit.manager.small_farm import all_at_once
 

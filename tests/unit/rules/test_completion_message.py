@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from flamenco_p2p.common.notices import said
 from flamenco_p2p.farm.completion import Completion, TaskTimes
-from flamenco_p2p.farm.notices import said
 from flamenco_p2p.rules.released_sentences import (
     add_times,
     completion_message,

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.rules.units import (
+from flamenco_p2p.common.units import (
     MAX_DURATION_MS,
     describe_duration,
     format_duration,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.rules.units import size_text
+from flamenco_p2p.common.units import size_text
 
 
 @pytest.mark.parametrize(

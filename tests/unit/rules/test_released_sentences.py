@@ -4,9 +4,9 @@ from string import Formatter
 
 import pytest
 
+from flamenco_p2p.common.notices import Notice, errors, remarks, said, warnings, words
+from flamenco_p2p.common.notices.table import WORDS
 from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.notices import Notice, errors, remarks, said, warnings, words
-from flamenco_p2p.farm.notices.table import WORDS
 from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.rules import released_sentences as released
 from flamenco_p2p.rules.errors import concerns_whole_scene, join_errors, needs_new_file, signature

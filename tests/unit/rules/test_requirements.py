@@ -2,7 +2,7 @@
 
 import pytest
 
-from flamenco_p2p.farm.versions import version_key
+from flamenco_p2p.common.versions import version_key
 from flamenco_p2p.rules.requirements import Package, applicable, is_met, next_to_bring
 
 

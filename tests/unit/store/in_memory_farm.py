@@ -14,9 +14,9 @@ from typing import Any
 
 import msgspec
 
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import (
     AttemptId,

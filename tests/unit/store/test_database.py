@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from flamenco_p2p.farm.errors import InternalError, NodeRestarting
+from flamenco_p2p.common.errors import InternalError, NodeRestarting
 from flamenco_p2p.store import database
 from flamenco_p2p.store.database import (
     damage_in_pages,

@@ -9,10 +9,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from flamenco_p2p.common import errors
+from flamenco_p2p.common.errors import Conflict, InternalError, Refused, Unfitting, Unknown
 from flamenco_p2p.farm import decisions as d
-from flamenco_p2p.farm import errors
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import Conflict, InternalError, Refused, Unfitting, Unknown
 from flamenco_p2p.farm.ids import AttemptId, RequestId
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, WorkerStatus
 from flamenco_p2p.raft.types import (

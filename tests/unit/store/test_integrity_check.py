@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.farm.errors import FarmError, NodeRestarting
+from flamenco_p2p.common.errors import FarmError, NodeRestarting
 from flamenco_p2p.store.integrity_check import IntegrityCheck, find_damage
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.tables import open_tables

@@ -12,6 +12,8 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.protocol.keys import KeySet
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.completion import Completion, OpenedFile, Read, RecordedKey, TaskTimes
@@ -19,11 +21,9 @@ from flamenco_p2p.farm.devices import CPU_ALLOWED, DeviceNeed, RenderDevices
 from flamenco_p2p.farm.ids import TagId, TaskKey
 from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, SleepSchedule, StatusRequest
-from flamenco_p2p.in_blender.protocol.keys import KeySet
 from flamenco_p2p.store.payloads import collect_changes
 from flamenco_p2p.store.reads.history import TaskHistory
 from flamenco_p2p.store.tables import state_hash

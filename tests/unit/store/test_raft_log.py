@@ -15,7 +15,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from flamenco_p2p.farm.errors import InternalError
+from flamenco_p2p.common.errors import InternalError
 from flamenco_p2p.raft.effects import Persist
 from flamenco_p2p.raft.types import Entry, EntryKind, Generation, GenerationId, HardState, MemberId
 from flamenco_p2p.store.raft_log import DamagedLog, DatabaseSwap, LoadedLog, RaftLog

@@ -14,9 +14,9 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from flamenco_p2p.common.errors import InternalError
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import InternalError
 from flamenco_p2p.raft.effects import Persist
 from flamenco_p2p.raft.types import (
     Entry,

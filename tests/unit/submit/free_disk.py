@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
+from flamenco_p2p.common.errors import TemporarilyUnavailable
 
 
 class Disk:

@@ -1,6 +1,6 @@
 """Holds are on, also in tests, unless a variable switches them off."""
 
-from flamenco_p2p.submit.new_job import holds_by_default
+from flamenco_p2p.common.jobs.new_job import holds_by_default
 
 
 def test_holds_are_on_unless_the_variable_says_otherwise(monkeypatch):

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from flamenco_p2p.common.results.writer import Writer
 from flamenco_p2p.files.partial_files import partial_path
-from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.submit import kept_frames
 
 

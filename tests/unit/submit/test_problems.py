@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 import pytest
 from blender_asset_tracer.blendfile.exceptions import BlendFileError
 
-from flamenco_p2p.farm.notices import warnings
+from flamenco_p2p.common.notices import warnings
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend import dependencies, file_finder
 from flamenco_p2p.submit.blend.data_blocks import FileReference, ReferenceKind, TextSlot

@@ -19,8 +19,8 @@ import pytest
 from aiohttp import web
 
 from flamenco_p2p.bundled_files import bundled_folder
+from flamenco_p2p.common.notices import warnings
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.notices import warnings
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.rules.files.placement import ExpectedJob

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.in_blender.results import file_operations
+from flamenco_p2p.common.results import file_operations
 from flamenco_p2p.system import disk
 from tests.support.failing_calls import where_calls_fail
 

@@ -10,9 +10,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.notices import network
 from flamenco_p2p.farm.cluster import NearbyNetwork, NodeView
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.notices import network
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.firewalls.state import Firewall
 from flamenco_p2p.system.background import background

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from flamenco_p2p.farm.notices import Notice, errors
+from flamenco_p2p.common.notices import Notice, errors
 from flamenco_p2p.system import hardware, resources
 from flamenco_p2p.worker import capacity
 

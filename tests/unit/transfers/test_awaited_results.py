@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import Refused, TemporarilyUnavailable
+from flamenco_p2p.common.errors import Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.jobs import JobDependency

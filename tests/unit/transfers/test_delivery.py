@@ -15,8 +15,8 @@ from msgspec import msgpack
 
 from flamenco_p2p import clock
 from flamenco_p2p.api.files import outputs
+from flamenco_p2p.common.errors import TemporarilyUnavailable
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, format_id
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus

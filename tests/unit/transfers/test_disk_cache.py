@@ -13,7 +13,8 @@ import pytest
 
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
+from flamenco_p2p.common.errors import TemporarilyUnavailable
+from flamenco_p2p.common.machine.own_folders import make_folder, own_folders_in
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.job_decisions import RemoveJob
 from flamenco_p2p.files.blobs import staging, store
@@ -25,7 +26,6 @@ from flamenco_p2p.rules.files.placement import (
     DiskQuota,
     disk_quota,
 )
-from flamenco_p2p.system.own_folders import make_folder, own_folders_in
 from flamenco_p2p.transfers import disk_cache, local_task_files
 from flamenco_p2p.transfers.disk_cache import DiskFull, DiskShareFull
 from tests.unit.manager.small_farm import SmallFarm, Task

@@ -12,8 +12,8 @@ from aiohttp import web
 
 from flamenco_p2p import routes
 from flamenco_p2p.clock import fresh_request_id
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import TagId, format_id
 from flamenco_p2p.farm.jobs import BlenderNeed

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
 from flamenco_p2p.transfers.local_task_files import IncompleteOutput

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm.decisions import AdmitNode
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import NodeId
 from tests.unit.manager.small_farm import SmallFarm
 from tests.unit.transfers.farm_with_transfers import Member

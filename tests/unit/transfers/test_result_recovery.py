@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
+from flamenco_p2p.common.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.files import FileLocation, ReplicaState
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.journal import Requester, requested_by

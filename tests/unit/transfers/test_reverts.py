@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import Conflict
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.system.disk import delete_file
 from tests.unit.transfers.farm_with_transfers import Member

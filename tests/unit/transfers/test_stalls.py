@@ -10,7 +10,7 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.client import blob_line
-from flamenco_p2p.farm.errors import Unknown
+from flamenco_p2p.common.errors import Unknown
 from flamenco_p2p.farm.files import Blob, ReturnCause
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.statuses import TaskStatus

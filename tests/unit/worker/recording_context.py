@@ -6,6 +6,7 @@ import asyncio
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from flamenco_p2p.common.results.staging import new_staging_name
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
@@ -13,7 +14,6 @@ from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.farm.jobs import FrameProgress, PassOrder
 from flamenco_p2p.farm.kept_scenes import SceneOrder, SceneReport
 from flamenco_p2p.farm.raw_passes import PassReport
-from flamenco_p2p.in_blender.results.staging import new_staging_name
 from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
 from flamenco_p2p.worker.blender.shared_card import SharedCard
 from flamenco_p2p.worker.commands.context import CommandContext

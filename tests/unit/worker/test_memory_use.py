@@ -6,8 +6,8 @@ import os
 
 import pytest
 
+from flamenco_p2p.common.notices import Notice, errors
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.notices import Notice, errors
 from flamenco_p2p.system import resources
 from flamenco_p2p.worker.capacity import FrameMemory, memory_bytes, missing_memory
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.system.own_folders import make_folder
+from flamenco_p2p.common.machine.own_folders import make_folder
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.process import delete_abandoned, keep_file, scratch_variables
 

@@ -19,8 +19,8 @@ from flamenco_p2p.api import request_context
 from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import CHUNK_BYTES, FARM, Farm, empty_response, read_id
 from flamenco_p2p.api.streaming import FileResponse, range_response, requested_range
+from flamenco_p2p.common.errors import Refused, Unknown
 from flamenco_p2p.farm import ids
-from flamenco_p2p.farm.errors import Refused, Unknown
 from flamenco_p2p.farm.ids import UUID, JobId, TaskKey, WorkerId, format_id, parse_task_id
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.files.artifacts.previews import to_ppm

@@ -13,7 +13,7 @@ from aiohttp import web
 from flamenco_p2p.api.access import require_own_user
 from flamenco_p2p.api.own_commands import run_command
 from flamenco_p2p.api.request_context import Farm
-from flamenco_p2p.farm.errors import Conflict, FarmError, Refused
+from flamenco_p2p.common.errors import Conflict, FarmError, Refused
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.files.folders import open_folder
 from flamenco_p2p.rules.files.file_names import safe_checkout_path

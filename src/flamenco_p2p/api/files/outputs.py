@@ -22,8 +22,9 @@ from flamenco_p2p import routes
 from flamenco_p2p.api.queries import parse_number, read_limit
 from flamenco_p2p.api.request_context import Farm, task_in_path_or_404
 from flamenco_p2p.api.streaming import blob_response, disconnect, requested_range
+from flamenco_p2p.common.errors import FarmError, Refused, TemporarilyUnavailable, Unknown
+from flamenco_p2p.common.jobs.variants import download_folders
 from flamenco_p2p.config import os_name
-from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.files import Blob, OutputFile
 from flamenco_p2p.farm.ids import JobId, format_id, format_task_id
 from flamenco_p2p.farm.statuses import JobStatus
@@ -32,7 +33,6 @@ from flamenco_p2p.rules.frames.blender_arguments import FrameNames, is_frame_of_
 from flamenco_p2p.rules.frames.frame_state import name_in_folder
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.store.reads.files import ResultDetails
-from flamenco_p2p.submit.variants import download_folders
 from flamenco_p2p.system import drives
 from flamenco_p2p.transfers.file_locations import NoSource
 from flamenco_p2p.wire.files.transferred_files import MadeFile, MadeFiles

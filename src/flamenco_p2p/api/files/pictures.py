@@ -26,15 +26,15 @@ from flamenco_p2p.api.other_nodes import first_success
 from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import FARM, Farm, task_in_path_or_404
 from flamenco_p2p.api.streaming import FileResponse, disconnect, range_response, requested_range
+from flamenco_p2p.common.errors import FarmError, Refused, TemporarilyUnavailable, Unknown
+from flamenco_p2p.common.formats.image_names import is_image
+from flamenco_p2p.common.frames.output_files import is_video
 from flamenco_p2p.config import os_name
-from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.files import RANGES_FOLDER, Blob
 from flamenco_p2p.farm.jobs import FIRST_EPOCH, Job, Task
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.tasks import TaskRole
-from flamenco_p2p.in_blender.formats.image_names import is_image
 from flamenco_p2p.rules.frames import blender_arguments
-from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.rules.frames.overrides import view_overrides
 from flamenco_p2p.rules.jobs.worker_commands import VIDEO_COMMAND, add_rendered_frames
 from flamenco_p2p.store.reads.history import TaskHistory

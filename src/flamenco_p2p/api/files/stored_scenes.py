@@ -9,7 +9,7 @@ from msgspec import json
 
 from flamenco_p2p.api.files.outputs import ensure_local
 from flamenco_p2p.api.request_context import Farm
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.files.blobs.workspaces import manifest_files

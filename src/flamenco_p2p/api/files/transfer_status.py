@@ -16,8 +16,9 @@ from msgspec import UNSET, json
 from flamenco_p2p import clock
 from flamenco_p2p.api.access import is_from_this_machine, is_local_user
 from flamenco_p2p.api.request_context import FARM, Farm, entry_node_of, request_id
+from flamenco_p2p.common.errors import NotAllowed, Unknown
+from flamenco_p2p.common.frames.output_files import is_video
 from flamenco_p2p.config import os_name
-from flamenco_p2p.farm.errors import NotAllowed, Unknown
 from flamenco_p2p.farm.events import StallsReported
 from flamenco_p2p.farm.ids import JobId, NodeId, format_id, parse_id
 from flamenco_p2p.farm.jobs import Job
@@ -25,7 +26,6 @@ from flamenco_p2p.files.folders import open_folder
 from flamenco_p2p.files.output_folder import folder_of_frames
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, local_path
-from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.rules.jobs.awaited_transfers import stalled_delivery_note
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.files import transferred_files as wire

@@ -20,7 +20,7 @@ from aiohttp import web
 from flamenco_p2p.api import request_context
 from flamenco_p2p.api.request_context import Farm, blob_in_path, iter_body, request_id
 from flamenco_p2p.api.streaming import stream_json_list
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.files.blobs.store import ContentMismatch

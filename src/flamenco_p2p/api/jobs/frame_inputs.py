@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager
 
 from flamenco_p2p.api.jobs.shots import comparing
 from flamenco_p2p.api.request_context import Farm
-from flamenco_p2p.farm.errors import Unknown
+from flamenco_p2p.common.errors import Unknown
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.submit.keys.explanation import FrameQuestion
 from flamenco_p2p.wire.frame_explanations import FrameExplanation, FrameInputs, FrameWanted

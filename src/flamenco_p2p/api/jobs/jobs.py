@@ -15,11 +15,11 @@ from flamenco_p2p.api import request_context
 from flamenco_p2p.api.queries import parse_number, read_job_query
 from flamenco_p2p.api.request_context import FARM, Farm, read_json, request_id
 from flamenco_p2p.api.streaming import stream_json_list
+from flamenco_p2p.common.errors import Refused, Unknown
 from flamenco_p2p.compiler.job_compiler import UnknownJobType
 from flamenco_p2p.compiler.messages import CompileRequest, JobType
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm import ids
-from flamenco_p2p.farm.errors import Refused, Unknown
 from flamenco_p2p.farm.ids import (
     JobId,
     RequestId,

@@ -14,7 +14,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import Farm
 from flamenco_p2p.api.streaming import cached_json_response
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId, format_id
 from flamenco_p2p.farm.job_reports import Code, Reason, WorkerCode, WorkerEligibility
 from flamenco_p2p.farm.kept import FinishedFrames

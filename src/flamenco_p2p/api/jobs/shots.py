@@ -21,18 +21,18 @@ from flamenco_p2p import clock
 from flamenco_p2p.api import access
 from flamenco_p2p.api.request_context import Farm, requested_wait_s
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import NotAllowed, Refused, Unknown
+from flamenco_p2p.common.errors import NotAllowed, Refused, Unknown
+from flamenco_p2p.common.jobs.new_job import DEFAULT_JOB_TYPE
+from flamenco_p2p.common.notices.folders import VIDEO_IS_MISSING
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.ids import JobId, RequestId, format_id, parse_id
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.notices.folders import VIDEO_IS_MISSING
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.rules.files.folder_contents import named_frames
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.store.reads.lists import Lists
 from flamenco_p2p.submit import changed_frames
 from flamenco_p2p.submit.job_sources import FOLDER, JobSource, JobSources
-from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
 from flamenco_p2p.submit.out_of_date import MISSING, REPLACED, Comparison
 from flamenco_p2p.submit.shot_submissions import ShotsOrder
 from flamenco_p2p.wire import shots as wire

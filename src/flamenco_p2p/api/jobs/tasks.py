@@ -11,8 +11,8 @@ from flamenco_p2p.api import request_context
 from flamenco_p2p.api.queries import read_task_query
 from flamenco_p2p.api.request_context import Farm, request_id, task_in_path_or_404
 from flamenco_p2p.api.streaming import stream_json_list
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm import ids
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.context import find_task

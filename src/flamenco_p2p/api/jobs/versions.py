@@ -16,13 +16,13 @@ from flamenco_p2p.api.files.stored_scenes import stored_scene, unedited_scene
 from flamenco_p2p.api.jobs.shots import comparing, is_artist
 from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import Farm
+from flamenco_p2p.common.errors import Conflict, FarmError, NotAllowed, Refused
+from flamenco_p2p.common.text import count_noun, join_names
 from flamenco_p2p.config import os_name
-from flamenco_p2p.farm.errors import Conflict, FarmError, NotAllowed, Refused
 from flamenco_p2p.farm.folders import FolderContents
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import count_noun, join_names
 from flamenco_p2p.files import output_folder
 from flamenco_p2p.submit.version_changes import changes_in
 from flamenco_p2p.system import drives

@@ -19,7 +19,7 @@ from flamenco_p2p import routes
 from flamenco_p2p.api.files.transfer_status import fetch_job_files
 from flamenco_p2p.api.jobs.reports import explain_waiting_job
 from flamenco_p2p.api.request_context import Farm
-from flamenco_p2p.farm.errors import FarmError, Unknown
+from flamenco_p2p.common.errors import FarmError, Unknown
 from flamenco_p2p.farm.ids import JobId, format_id, parse_id
 from flamenco_p2p.farm.job_reports import Reason
 from flamenco_p2p.farm.job_views import JobView

@@ -23,8 +23,8 @@ from flamenco_p2p.api.request_context import (
     json_response,
     shown_farm_name,
 )
+from flamenco_p2p.common.errors import Unknown
 from flamenco_p2p.distribution.archives import Archive, addon_archive
-from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.wire.cluster import ssdp
 
 REPOSITORY_PATH: Final = "/blender"

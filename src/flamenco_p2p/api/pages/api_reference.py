@@ -19,7 +19,7 @@ from flamenco_p2p import __version__
 from flamenco_p2p.api.openapi import openapi_document
 from flamenco_p2p.api.pages.farm_page import text_page
 from flamenco_p2p.api.request_context import REFERENCE_PATH
-from flamenco_p2p.farm.errors import Unknown
+from flamenco_p2p.common.errors import Unknown
 
 
 async def serve_reference(request: web.Request) -> web.Response:

@@ -23,7 +23,7 @@ from flamenco_p2p.api.pages.documents import (
 from flamenco_p2p.api.pages.farm_page import text_page
 from flamenco_p2p.api.pages.help_search import Found, search
 from flamenco_p2p.api.request_context import REFERENCE_PATH, json_response
-from flamenco_p2p.farm.errors import Unknown
+from flamenco_p2p.common.errors import Unknown
 
 _MAX_QUERY_LENGTH: Final = 200
 _API_LINK: Final = f'<li><a href="{REFERENCE_PATH}/">All requests, with a form</a></li>'

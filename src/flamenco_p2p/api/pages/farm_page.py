@@ -22,8 +22,8 @@ from msgspec import Struct
 from flamenco_p2p.api.access import is_from_this_machine
 from flamenco_p2p.api.pages.addon_and_redirects import drag_and_drop_link
 from flamenco_p2p.api.request_context import FARM, is_stranger, shown_farm_name
+from flamenco_p2p.common.errors import Unknown
 from flamenco_p2p.distribution.addon_search import is_in_usual_place
-from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.system.tools import user_name
 

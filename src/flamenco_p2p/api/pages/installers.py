@@ -26,6 +26,8 @@ from flamenco_p2p.api.pages.farm_page import text_page
 from flamenco_p2p.api.pages.install_steps import TITLE, Offer, render_steps
 from flamenco_p2p.api.request_context import DOWNLOADS_PATH, FARM, Farm, caller_of, is_stranger
 from flamenco_p2p.api.streaming import FileResponse, disconnect, send_chunks
+from flamenco_p2p.common.errors import TemporarilyUnavailable, Unknown
+from flamenco_p2p.common.versions import version_key
 from flamenco_p2p.distribution.archives import (
     addon_name,
     build_wheel,
@@ -35,9 +37,7 @@ from flamenco_p2p.distribution.archives import (
 from flamenco_p2p.distribution.installation import setup_files
 from flamenco_p2p.distribution.packing import script
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import TemporarilyUnavailable, Unknown
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.farm.versions import version_key
 from flamenco_p2p.system.networks import url_for_others
 from flamenco_p2p.wire.machines import Machine, Machines
 

@@ -15,9 +15,9 @@ from flamenco_p2p.cli.output import exit_if_json, print_line, print_lines
 from flamenco_p2p.cli.summary import label, notice_lines, state_phrase
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.text import count_noun, is_or_has, list_some
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_views import Topic
-from flamenco_p2p.farm.text import count_noun, is_or_has, list_some
 from flamenco_p2p.library.lookup import TypedConditions
 from flamenco_p2p.library.views import view_of
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES

@@ -43,11 +43,11 @@ from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid, optional_request
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import Conflict, FarmError, Refused
+from flamenco_p2p.common.errors import Conflict, FarmError, Refused
+from flamenco_p2p.common.text import is_or_has, join_names, list_some
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.tasks import TaskRole
-from flamenco_p2p.farm.text import is_or_has, join_names, list_some
 from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.library.lookup import ListedSet, find_job, find_job_or_set, find_tag_id, jobs_in
 from flamenco_p2p.rules.frames.overrides import describe_overrides, input_paths, parse_overrides

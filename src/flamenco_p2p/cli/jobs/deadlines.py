@@ -19,11 +19,11 @@ from flamenco_p2p.cli.output import exit_if_json, print_line, print_lines, print
 from flamenco_p2p.cli.summary import label, notice_lines
 from flamenco_p2p.client.errors import suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import FarmError, Refused
+from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.farm.deadlines import Deadline, DeadlineState
-from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_views import Topic
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.library.lookup import ListedSet, deadline_for_api, find_job_or_set, jobs_in
 from flamenco_p2p.library.views import view_of
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES

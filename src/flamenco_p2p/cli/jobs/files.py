@@ -20,14 +20,14 @@ from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.jobs.variants import download_folders
+from flamenco_p2p.common.units import size_text
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.library import lookup
 from flamenco_p2p.library.download import FetchCount
 from flamenco_p2p.library.results import fetch_job
 from flamenco_p2p.rules.files.file_names import safe_checkout_path
-from flamenco_p2p.rules.units import size_text
-from flamenco_p2p.submit.variants import download_folders
 from flamenco_p2p.wire.files.transferred_files import JobFiles, MadeFile, NodeFiles
 from flamenco_p2p.wire.jobs import Job
 

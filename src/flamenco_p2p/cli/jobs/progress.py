@@ -15,9 +15,9 @@ from rich.text import Text
 
 from flamenco_p2p.cli.output import duration, print_note
 from flamenco_p2p.cli.tables import STYLES, console
-from flamenco_p2p.farm.notices import Notice, errors
-from flamenco_p2p.farm.text import end_sentence
-from flamenco_p2p.submit.following import FINAL_STATUSES
+from flamenco_p2p.common.jobs.following import FINAL_STATUSES
+from flamenco_p2p.common.notices import Notice, errors
+from flamenco_p2p.common.text import end_sentence
 from flamenco_p2p.wire.events import EventTaskUpdate
 from flamenco_p2p.wire.job_reports import JobDetails
 from flamenco_p2p.wire.tasks import TaskSummary

@@ -28,15 +28,15 @@ from flamenco_p2p.cli.summary import (
 )
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.client.errors import optional_request
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.jobs.plain_views import state_rank
+from flamenco_p2p.common.text import is_or_has
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import Repair
 from flamenco_p2p.farm.job_views import Topic
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import is_or_has
 from flamenco_p2p.library.lookup import NoMatch, find_job, find_job_or_set, jobs_in
 from flamenco_p2p.library.views import view_of, whole_view
-from flamenco_p2p.rules.jobs.plain_views import state_rank
 from flamenco_p2p.rules.jobs.status import SCHEDULABLE
 from flamenco_p2p.wire.job_reports import JobError, WaitingReason
 from flamenco_p2p.wire.jobs import Job

@@ -20,8 +20,8 @@ from flamenco_p2p.cli.target import TargetNode, target_node
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError, Refused
-from flamenco_p2p.farm.text import count_noun
+from flamenco_p2p.common.errors import FarmError, Refused
+from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.library.lookup import NoMatch, find_job
 from flamenco_p2p.library.members import NO_NODE_NOTICE, polling_pause_s
 from flamenco_p2p.library.results import read_log

@@ -22,17 +22,18 @@ from flamenco_p2p.cli.summary import (
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid, suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError, single_error
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.jobs.plain_views import progress_text
+from flamenco_p2p.common.text import job_title
+from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.job_views import Topic
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import job_title
 from flamenco_p2p.library.members import NO_NODE_NOTICE, Event, Members, follow_job
 from flamenco_p2p.library.results import wait_for_results
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.library.views import job_details, view_of
 from flamenco_p2p.rules.errors import cause_in
-from flamenco_p2p.rules.jobs.plain_views import progress_text
 from flamenco_p2p.rules.released_sentences import read_error
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.events import EventJobUpdate, EventTaskUpdate

@@ -11,8 +11,8 @@ import click
 from flamenco_p2p.autostart import linux, switch
 from flamenco_p2p.cli.output import print_json, print_line, print_note, wants_json
 from flamenco_p2p.cli.target import data_dir_option, json_option, target_node
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.data_folder import read_start_options
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.rules.root_service import GIVE_OWN_USER, RUNS_AS_ROOT
 from flamenco_p2p.rules.workers.sleep import ALLOW_AWAKE
 

@@ -25,19 +25,15 @@ from flamenco_p2p.cli.output import confirm, print_line, print_lines, print_note
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import Conflict, FarmError, InternalError, Refused
+from flamenco_p2p.common.machine.node_search import FOR_ADDON, read_address, read_token
 from flamenco_p2p.config import PEERS_FILE
 from flamenco_p2p.data_folder import LOCK_FILE, NODE_FILE, DataFolder
 from flamenco_p2p.distribution.installation import program_command
-from flamenco_p2p.farm.errors import Conflict, FarmError, InternalError, Refused
 from flamenco_p2p.features.removal.leaving import (
     ResultsOnlyHere,
     leave_for_good,
     unfinished_warning,
-)
-from flamenco_p2p.system.node_search import (
-    FOR_ADDON,
-    read_address,
-    read_token,
 )
 
 _START_TIMEOUT_S: Final = 30.0

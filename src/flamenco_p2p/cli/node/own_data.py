@@ -8,17 +8,10 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from flamenco_p2p.data_folder import LOCK_FILE, DataFolder
-from flamenco_p2p.distribution.installed_files import versions_in
-from flamenco_p2p.features.software import updates
-from flamenco_p2p.files.blobs.checkouts import Checkouts
-from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.files.folders import OWN_STORAGE
-from flamenco_p2p.integrations.executables import load_command
-from flamenco_p2p.rules.files.own_names import DATA_FOLDER
-from flamenco_p2p.system import own_files
-from flamenco_p2p.system.node_search import DATA_MARK
-from flamenco_p2p.system.own_folders import (
+from flamenco_p2p.common.machine import own_files
+from flamenco_p2p.common.machine.installed_files import versions_in
+from flamenco_p2p.common.machine.node_search import DATA_MARK
+from flamenco_p2p.common.machine.own_folders import (
     Contents,
     contents_of,
     delete_paths,
@@ -26,6 +19,13 @@ from flamenco_p2p.system.own_folders import (
     is_link,
     own_folders_in,
 )
+from flamenco_p2p.common.machine.own_names import DATA_FOLDER
+from flamenco_p2p.data_folder import LOCK_FILE, DataFolder
+from flamenco_p2p.features.software import updates
+from flamenco_p2p.files.blobs.checkouts import Checkouts
+from flamenco_p2p.files.blobs.store import BlobStore
+from flamenco_p2p.files.folders import OWN_STORAGE
+from flamenco_p2p.integrations.executables import load_command
 
 
 def find(data_dir: Path) -> Contents:

@@ -16,17 +16,17 @@ from pathlib import Path
 from flamenco_p2p.autostart import switch
 from flamenco_p2p.bundled_files import standalone_folder
 from flamenco_p2p.cli.node import own_data
+from flamenco_p2p.common.errors import InternalError
+from flamenco_p2p.common.machine import own_files
+from flamenco_p2p.common.machine.addon_notes import programs_folder
+from flamenco_p2p.common.machine.installed_files import delete_versions, versions_in
+from flamenco_p2p.common.machine.node_search import OWN_FOLDER, user_folder
+from flamenco_p2p.common.machine.own_folders import Contents, contents_of, delete_tree, is_link
+from flamenco_p2p.common.machine.own_names import CACHE_FOLDER, USER_FOLDER
 from flamenco_p2p.data_folder import NODE_FILE, DataFolder, cache_folder, default_folder
 from flamenco_p2p.distribution import service
-from flamenco_p2p.distribution.addon_notes import programs_folder
 from flamenco_p2p.distribution.installation import installation, runs_from
-from flamenco_p2p.distribution.installed_files import delete_versions, versions_in
-from flamenco_p2p.farm.errors import InternalError
-from flamenco_p2p.rules.files.own_names import CACHE_FOLDER, USER_FOLDER
-from flamenco_p2p.system import own_files
 from flamenco_p2p.system.late_deletion import delete_after_exit
-from flamenco_p2p.system.node_search import OWN_FOLDER, user_folder
-from flamenco_p2p.system.own_folders import Contents, contents_of, delete_tree, is_link
 from flamenco_p2p.system.tools import runs_on
 
 

@@ -14,9 +14,9 @@ from aiohttp import web
 from flamenco_p2p import clock
 from flamenco_p2p.cli.node.removal import finish_on_windows, remove_everything
 from flamenco_p2p.cli.output import print_line, print_note
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.distribution.addon_search import is_in_usual_place
-from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.features.removal.rules import RemovalOrder
 
 PAGE_WAIT_S: Final = 30.0  # the page may have been closed

@@ -24,6 +24,16 @@ from flamenco_p2p.cli.node.log_setup import LEVELS, node_log
 from flamenco_p2p.cli.node.signals import StopSignals, wake_loop_on_signals
 from flamenco_p2p.cli.output import print_line, print_lines, print_note
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
+from flamenco_p2p.common.errors import Conflict, FarmError, NodeRestarting, Refused
+from flamenco_p2p.common.machine.node_search import (
+    OWN_FOLDER,
+    SUBFOLDER,
+    data_folder_in,
+    read_address,
+)
+from flamenco_p2p.common.machine.own_names import DATA_FOLDER
+from flamenco_p2p.common.text import list_some
+from flamenco_p2p.common.units import describe_duration, parse_duration
 from flamenco_p2p.config import (
     ALL_INTERFACES,
     FILE_NAME,
@@ -42,23 +52,18 @@ from flamenco_p2p.data_folder import (
 )
 from flamenco_p2p.distribution.installation import installation, program_command
 from flamenco_p2p.farm.cluster import ClusterView, NodeView
-from flamenco_p2p.farm.errors import Conflict, FarmError, NodeRestarting, Refused
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.software import UpdateOrder
-from flamenco_p2p.farm.text import list_some
 from flamenco_p2p.features.provider.rules import distinct_name, why_alone
 from flamenco_p2p.features.removal.rules import RemovalOrder
 from flamenco_p2p.features.software import supervisor
 from flamenco_p2p.features.software.updates import delete_unused_builds, read_state
 from flamenco_p2p.library.target import NodeNotResponding
 from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
-from flamenco_p2p.rules.files.own_names import DATA_FOLDER
 from flamenco_p2p.rules.network_obstacles import for_first_networks
-from flamenco_p2p.rules.units import describe_duration, parse_duration
 from flamenco_p2p.system import disk, networks, resources
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.errors import is_disk_full
-from flamenco_p2p.system.node_search import OWN_FOLDER, SUBFOLDER, data_folder_in, read_address
 from flamenco_p2p.system.tools import continue_without_window
 
 if TYPE_CHECKING:

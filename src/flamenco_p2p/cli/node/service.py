@@ -18,13 +18,13 @@ from flamenco_p2p.bundled_files import standalone_folder
 from flamenco_p2p.cli.errors import EXIT_WRONG_INPUT
 from flamenco_p2p.cli.hints import data_dir_in
 from flamenco_p2p.cli.output import print_line, print_note
+from flamenco_p2p.common.errors import Conflict, FarmError, Refused
+from flamenco_p2p.common.machine.program_folder import LINUX_START
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.data_folder import NODE_FILE, default_folder
 from flamenco_p2p.distribution import service
 from flamenco_p2p.distribution.installer import NewerInstalled, install
-from flamenco_p2p.distribution.program_folder import LINUX_START
 from flamenco_p2p.distribution.service import HOME, PROGRAM, USER
-from flamenco_p2p.farm.errors import Conflict, FarmError, Refused
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.system.tools import output_of, user_id
 

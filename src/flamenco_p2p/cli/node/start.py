@@ -16,12 +16,12 @@ from flamenco_p2p.cli.farm_requests import call_node
 from flamenco_p2p.cli.output import print_line, print_lines
 from flamenco_p2p.cli.status import status_lines
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
+from flamenco_p2p.common.errors import FarmError, Refused
+from flamenco_p2p.common.machine.addon_notes import note_origin, programs_folder
+from flamenco_p2p.common.machine.blender_variables import remember_blender
+from flamenco_p2p.common.machine.node_search import user_folder
 from flamenco_p2p.config import load_config
-from flamenco_p2p.distribution.addon_notes import note_origin, programs_folder
 from flamenco_p2p.distribution.installation import program_command, runs_from
-from flamenco_p2p.farm.errors import FarmError, Refused
-from flamenco_p2p.system.blender_variables import remember_blender
-from flamenco_p2p.system.node_search import user_folder
 from flamenco_p2p.system.tools import start_apart
 from flamenco_p2p.wire.farm_info import Cluster
 from flamenco_p2p.worker.programs import PYTHON_VARIABLE, blender_candidates

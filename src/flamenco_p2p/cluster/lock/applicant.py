@@ -23,7 +23,7 @@ from flamenco_p2p.client.lines import probe
 from flamenco_p2p.client.node_key import sign_with_link
 from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.network.addresses import resolve, url_of
-from flamenco_p2p.farm.errors import Conflict, Refused, TemporarilyUnavailable
+from flamenco_p2p.common.errors import Conflict, Refused, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
 from flamenco_p2p.rules import lock as rules
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER, Address

@@ -23,6 +23,8 @@ from typing import Final
 import msgspec
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.machine.own_files import files_in
+from flamenco_p2p.common.machine.own_folders import Contents, delete_paths
 from flamenco_p2p.data_folder import WRITE_FAILED_MARK
 from flamenco_p2p.raft.effects import Persist
 from flamenco_p2p.raft.in_memory_log import apply_to_metadata
@@ -35,8 +37,6 @@ from flamenco_p2p.store.quarantine import DAYS_KEPT, QUARANTINE_FOLDER, move_to_
 from flamenco_p2p.store.raft_log import DamagedLog, LoadedLog, RaftLog
 from flamenco_p2p.store.snapshots import FARM_DB, INCOMING, DamagedDatabase, Snapshot
 from flamenco_p2p.system import disk
-from flamenco_p2p.system.own_files import files_in
-from flamenco_p2p.system.own_folders import Contents, delete_paths
 from flamenco_p2p.wire.cluster.decisions import decode_batch
 
 log = logging.getLogger(__name__)

@@ -28,7 +28,7 @@ from msgspec import Struct, field
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.persistence import recovery
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
-from flamenco_p2p.farm import errors
+from flamenco_p2p.common import errors
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import Entry, MemberId, SnapshotMetadata, node_id_of

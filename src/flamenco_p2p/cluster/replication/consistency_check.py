@@ -17,8 +17,8 @@ from dataclasses import dataclass
 
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.replication.replica import Replica
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.decisions import CheckConsistency
-from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.events import StateHashAgreed
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft.effects import MemberRole

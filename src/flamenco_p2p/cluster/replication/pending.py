@@ -11,12 +11,12 @@ from typing import Final, NamedTuple, Protocol
 import msgspec
 
 from flamenco_p2p import clock
+from flamenco_p2p.common import errors
+from flamenco_p2p.common.errors import FarmError, NotManager
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm import decisions as d
-from flamenco_p2p.farm import errors
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.cluster import DISTRUSTED_PREFIX
-from flamenco_p2p.farm.errors import FarmError, NotManager
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import NodeId, RequestId
 from flamenco_p2p.farm.journal import CURRENT_REQUESTER, Requester

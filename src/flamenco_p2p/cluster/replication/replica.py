@@ -21,9 +21,9 @@ from flamenco_p2p import clock
 from flamenco_p2p.cluster.persistence import writer
 from flamenco_p2p.cluster.persistence.recovery import RecoveredState
 from flamenco_p2p.cluster.replication import pending
+from flamenco_p2p.common.errors import FarmError, InternalError, NotManager, ProgramTooOld
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.decisions import AnyDecision, Applied, Envelope, MergeRows
-from flamenco_p2p.farm.errors import FarmError, InternalError, NotManager, ProgramTooOld
 from flamenco_p2p.farm.ids import NodeId, RequestId
 from flamenco_p2p.farm.job_decisions import AddTasks, BeginJob, ExtendJob
 from flamenco_p2p.raft import effects as e

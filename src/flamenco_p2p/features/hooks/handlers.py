@@ -13,8 +13,8 @@ from aiohttp import web
 from flamenco_p2p import clock
 from flamenco_p2p.api.access import failure_for
 from flamenco_p2p.api.request_context import Farm
+from flamenco_p2p.common.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.decisions import ChangeSettings, SaveHookProgress
-from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.hooks import HOOK_PREFIX, Hook, HookProgress
 from flamenco_p2p.farm.ids import RequestId, format_id, parse_id
 from flamenco_p2p.farm.levels import FAIR_FAILURES

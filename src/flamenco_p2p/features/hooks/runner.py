@@ -22,8 +22,8 @@ from msgspec import Struct, structs
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.config import os_name
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.hooks import Hook, HookEvent, HookProgress, StoredEvent
 from flamenco_p2p.farm.ids import JobId, TaskKey, format_id, format_task_id

@@ -21,7 +21,8 @@ from flamenco_p2p.cli.target import target_node
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import InternalError, Refused, Unknown
+from flamenco_p2p.common.errors import InternalError, Refused, Unknown
+from flamenco_p2p.common.machine.own_folders import delete_tree, make_folder
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.features.migration import plan as manager_folder
 from flamenco_p2p.features.migration import rules
@@ -31,7 +32,6 @@ from flamenco_p2p.rules.settings.farm_settings import SETTINGS, VARIABLES_PREFIX
 from flamenco_p2p.store.flamenco_database import FlamencoDatabase, created, opened_copy
 from flamenco_p2p.system.background import run_together
 from flamenco_p2p.system.disk import rename_durably, unused_path, write_atomically
-from flamenco_p2p.system.own_folders import delete_tree, make_folder
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.migration import MovedTask, from_ranges, in_order
 from flamenco_p2p.wire.workers import Worker, WorkerTag

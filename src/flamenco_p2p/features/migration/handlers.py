@@ -6,10 +6,10 @@ from aiohttp import web
 
 from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import Farm, read_id
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.farm.decisions import RegisterWorker
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId, TagId, WorkerId, format_id, parse_id
-from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.manager.workers.imported import NO_SECRET
 from flamenco_p2p.store.reads.lists import known_ids, whole_tasks
 from flamenco_p2p.wire import migration as wire

@@ -9,8 +9,9 @@ from typing import Final
 
 import msgspec
 
+from flamenco_p2p.common.errors import Conflict, Refused
+from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.ids import JobId, TagId, parse_id
 from flamenco_p2p.farm.jobs import JobSpec
 from flamenco_p2p.farm.journal import requested_by
@@ -21,7 +22,6 @@ from flamenco_p2p.farm.statuses import (
     JobStatus,
     TaskStatus,
 )
-from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.work.updates import TaskLogNotes
 from flamenco_p2p.system.background import run_together

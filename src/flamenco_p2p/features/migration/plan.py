@@ -17,12 +17,12 @@ import yaml
 
 from flamenco_p2p import routes
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.text import UndecodableText, decode_text, list_some, normalize_name
 from flamenco_p2p.compiler.job_compiler import JobCompiler, ScriptFailed
 from flamenco_p2p.compiler.job_types import find_scripts
 from flamenco_p2p.config import load_config
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import UndecodableText, decode_text, list_some, normalize_name
 from flamenco_p2p.features.migration import rules
 from flamenco_p2p.library.target import TargetNode, local_node_token
 from flamenco_p2p.rules.settings.farm_settings import MQTT_PASSWORD, SHARED_STORAGE

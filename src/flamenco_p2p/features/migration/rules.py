@@ -15,10 +15,10 @@ from typing import Any, Final, TypeVar
 import msgspec
 from msgspec import Struct, structs
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.farm.ids import format_id, new_job_id, parse_id
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
-from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.rules.jobs.rerendering import number_ranges
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.settings.farm_settings import (

@@ -16,10 +16,11 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster.service import ClusterService
+from flamenco_p2p.common.errors import Conflict, FarmError, Unknown
+from flamenco_p2p.common.units import parse_duration
 from flamenco_p2p.config import Config, save_settings
 from flamenco_p2p.farm import power as records
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import Conflict, FarmError, Unknown
 from flamenco_p2p.farm.events import TaskLeaseChanged
 from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.farm.job_reports import JobState
@@ -29,7 +30,6 @@ from flamenco_p2p.features.power import rules
 from flamenco_p2p.manager.context import ManagerContext
 from flamenco_p2p.rules.jobs.job_sets import ARRIVAL_MS
 from flamenco_p2p.rules.jobs.job_summary import job_state
-from flamenco_p2p.rules.units import parse_duration
 from flamenco_p2p.store.reads.lists import Lists
 from flamenco_p2p.system.background import repeat
 from flamenco_p2p.system.power import MIN_SLEEP_S

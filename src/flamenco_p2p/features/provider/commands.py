@@ -17,8 +17,8 @@ from flamenco_p2p.cli.output import age_text, print_line, print_note
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import local_node_token, node_options, target_node
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.data_folder import read_node_id
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.hooks import PROVIDER
 from flamenco_p2p.features.provider.rules import DEFAULT_HOURS, rough_duration
 from flamenco_p2p.integrations.executables import HookCommand, load_command

@@ -20,16 +20,16 @@ from urllib.parse import urlsplit
 import msgspec
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, Refused, Unknown
+from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.farm import decisions
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.events import TaskChanged, WorkerChanged
 from flamenco_p2p.farm.hooks import HOOK_PREFIX, PROVIDER, Hook
 from flamenco_p2p.farm.ids import JobId, RequestId, WorkerId, format_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.features.provider import rules
 from flamenco_p2p.features.provider.rules import Demand, Ledger, rough_duration

@@ -15,10 +15,10 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec import Struct, structs
 
+from flamenco_p2p.common.text import count_noun
+from flamenco_p2p.common.units import describe_duration
 from flamenco_p2p.farm.cluster import ClusterView
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.rules.queue.forecast import Remaining
-from flamenco_p2p.rules.units import describe_duration
 
 UNMEASURED_TASK_S: Final = 10.0
 """What a task takes at least while none of its job has finished."""

@@ -16,7 +16,7 @@ from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.hooks import PROVIDER, Hook
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.features.provider.manager import ProviderRequests

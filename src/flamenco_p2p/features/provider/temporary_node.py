@@ -20,15 +20,15 @@ from flamenco_p2p import clock, routes
 from flamenco_p2p.client.connection import new_session
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster.status import ClusterStatus
+from flamenco_p2p.common.errors import FarmError, Refused
+from flamenco_p2p.common.units import parse_duration
 from flamenco_p2p.config import Config
-from flamenco_p2p.farm.errors import FarmError, Refused
 from flamenco_p2p.farm.events import TaskLeaseChanged
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.features.provider.rules import IdleWatch, is_warning, patience_s, why_alone
 from flamenco_p2p.manager.live_state import LiveState
-from flamenco_p2p.rules.units import parse_duration
 from flamenco_p2p.store.reads.files import FileReads
 
 if TYPE_CHECKING:

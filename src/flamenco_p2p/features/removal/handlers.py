@@ -11,7 +11,7 @@ from flamenco_p2p import routes
 from flamenco_p2p.api.access import require_own_user
 from flamenco_p2p.api.request_context import Farm
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import Conflict, FarmError, NotAllowed
+from flamenco_p2p.common.errors import Conflict, FarmError, NotAllowed
 from flamenco_p2p.features.removal.leaving import leave_for_good, unfinished_warning
 from flamenco_p2p.features.removal.rules import RemovalOrder
 from flamenco_p2p.system.connection_owner import is_of_another_user

@@ -6,8 +6,8 @@ from typing import Final
 
 from flamenco_p2p import routes
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import Conflict
-from flamenco_p2p.farm.text import list_some
+from flamenco_p2p.common.errors import Conflict
+from flamenco_p2p.common.text import list_some
 
 _UNFINISHED: Final = "under-construction,queued,active,pause-requested,paused,requeueing"
 

@@ -10,10 +10,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.distribution import addon_notes
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.machine import addon_notes
 from flamenco_p2p.distribution.addon_search import is_in_any_blender
 from flamenco_p2p.distribution.installation import runs_from
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.features.removal.rules import RemovalOrder, Stage, after_search, may_open_page
 from flamenco_p2p.system.browser import open_in_browser
 from flamenco_p2p.system.drives import NoThread, OwnThreads

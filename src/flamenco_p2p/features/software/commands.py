@@ -16,7 +16,7 @@ from flamenco_p2p.cli.output import print_json, print_line, print_note, wants_js
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import NODE_LOG, FarmError, TemporarilyUnavailable
+from flamenco_p2p.common.errors import NODE_LOG, FarmError, TemporarilyUnavailable
 from flamenco_p2p.farm.software import FarmUpdate, MachineUpdate
 
 POLL_S: Final = 1.0

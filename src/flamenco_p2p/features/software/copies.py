@@ -15,8 +15,9 @@ from msgspec import structs
 from flamenco_p2p import clock
 from flamenco_p2p.client.errors import optional_request
 from flamenco_p2p.client.peer_software import ask_for_programs
+from flamenco_p2p.common.errors import Conflict, FarmError
+from flamenco_p2p.common.machine.own_folders import make_folder
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import Conflict, FarmError
 from flamenco_p2p.farm.events import JobChanged, SettingsChanged, WorkerChanged
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.jobs import Job
@@ -30,7 +31,6 @@ from flamenco_p2p.files.copy_folder import CopyFolder, LocalProgram, this_system
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.system.background import FailureLog
 from flamenco_p2p.system.errors import forbids_programs
-from flamenco_p2p.system.own_folders import make_folder
 
 if TYPE_CHECKING:
     from flamenco_p2p.worker.service import WorkerService

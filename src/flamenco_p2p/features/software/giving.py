@@ -16,15 +16,15 @@ from pathlib import Path
 from typing import Final
 
 from flamenco_p2p import __version__
+from flamenco_p2p.common.errors import NODE_LOG, Conflict, InternalError, Unknown
+from flamenco_p2p.common.machine import own_files
+from flamenco_p2p.common.machine.own_folders import MARK
+from flamenco_p2p.common.machine.own_names import DATA_FOLDER
 from flamenco_p2p.distribution import fetching, own_copy, packing
 from flamenco_p2p.distribution.installation import setup_files
-from flamenco_p2p.farm.errors import NODE_LOG, Conflict, InternalError, Unknown
 from flamenco_p2p.features.software import updates
-from flamenco_p2p.rules.files.own_names import DATA_FOLDER
-from flamenco_p2p.system import own_files
 from flamenco_p2p.system.disk import rename_durably, write_atomically
 from flamenco_p2p.system.errors import file_error_text
-from flamenco_p2p.system.own_folders import MARK
 from flamenco_p2p.system.tools import runs_on
 from flamenco_p2p.worker import process
 

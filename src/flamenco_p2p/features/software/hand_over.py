@@ -10,8 +10,8 @@ from collections.abc import Sequence
 
 from flamenco_p2p.cli.hints import data_dir_in, started_as
 from flamenco_p2p.cli.interrupts import STOP_SIGNALS
+from flamenco_p2p.common.machine.node_search import data_folder_in
 from flamenco_p2p.data_folder import default_folder
-from flamenco_p2p.system.node_search import data_folder_in
 
 
 def run_current_version(arguments: Sequence[str]) -> None:

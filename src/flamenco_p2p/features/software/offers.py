@@ -16,16 +16,16 @@ from typing import Final
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.peer_software import ask_for_listing
+from flamenco_p2p.common.errors import Conflict, FarmError
+from flamenco_p2p.common.units import size_text
 from flamenco_p2p.farm import software as records
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import Conflict, FarmError
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.software import FolderListing, ListedFile, Storing
 from flamenco_p2p.features.software import updates
 from flamenco_p2p.features.software.context import SoftwareContext
 from flamenco_p2p.files import copy_folder
 from flamenco_p2p.files.copy_folder import CopyFolder, FoundFolder, LocalProgram
-from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
 
 log = logging.getLogger(__name__)

@@ -15,16 +15,17 @@ from importlib import metadata
 from importlib.metadata import Distribution
 from pathlib import Path
 
+from packaging import tags
+from packaging.requirements import Requirement
+from packaging.specifiers import SpecifierSet
+
+from flamenco_p2p.common.errors import Conflict, FarmError
+from flamenco_p2p.common.machine.own_folders import delete_tree
 from flamenco_p2p.distribution import own_copy
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import Conflict, FarmError
 from flamenco_p2p.features.software import updates
 from flamenco_p2p.features.software.offers import PACKAGE_PREFIX, FolderCopies
 from flamenco_p2p.rules.requirements import Package, is_met, next_to_bring, package_name
-from flamenco_p2p.system.own_folders import delete_tree
-from flamenco_p2p.vendor.packaging import tags
-from flamenco_p2p.vendor.packaging.requirements import Requirement
-from flamenco_p2p.vendor.packaging.specifiers import SpecifierSet
 
 log = logging.getLogger(__name__)
 

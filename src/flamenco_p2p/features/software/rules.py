@@ -14,14 +14,14 @@ from typing import Final, NamedTuple
 
 from msgspec import structs
 
+from flamenco_p2p.common.text import count_noun, join_names
+from flamenco_p2p.common.versions import Rank, version_key
 from flamenco_p2p.farm import software as records
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, RenderDevices
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.software import Build, MachineSoftware, MachineUpdate, UpdateStep
-from flamenco_p2p.farm.text import count_noun, join_names
-from flamenco_p2p.farm.versions import Rank, version_key
 from flamenco_p2p.farm.workers import InstalledBlender, Worker
 from flamenco_p2p.rules.jobs.blender_needs import blender_fits, platform_fits
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable, job_sort_key, opens_file

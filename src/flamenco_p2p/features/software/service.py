@@ -7,11 +7,11 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from flamenco_p2p import __version__
+from flamenco_p2p.common.errors import NODE_LOG
+from flamenco_p2p.common.versions import version_key
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm.errors import NODE_LOG
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.software import MachineSoftware
-from flamenco_p2p.farm.versions import version_key
 from flamenco_p2p.features.software import updates
 from flamenco_p2p.features.software.context import SoftwareContext
 from flamenco_p2p.features.software.copies import Copies

@@ -21,11 +21,11 @@ from flamenco_p2p import clock
 from flamenco_p2p.cli.hints import started_as
 from flamenco_p2p.cli.node.signals import StopSignals
 from flamenco_p2p.cli.output import print_note
-from flamenco_p2p.farm.errors import Conflict
+from flamenco_p2p.common.errors import Conflict
+from flamenco_p2p.common.units import describe_duration
 from flamenco_p2p.farm.software import Build, UpdateFailure, UpdateOrder
 from flamenco_p2p.features.software import updates
 from flamenco_p2p.features.software.updates import Canary, UpdateState
-from flamenco_p2p.rules.units import describe_duration
 from flamenco_p2p.system import disk
 
 SUPERVISED_VARIABLE: Final = "_FLAMENCO_P2P_SUPERVISED"

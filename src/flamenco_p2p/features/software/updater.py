@@ -19,9 +19,10 @@ from msgspec.structs import replace
 from flamenco_p2p import __version__, clock
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.peer_software import ask_for_software, order_undo, order_update
+from flamenco_p2p.common.errors import Conflict, FarmError, Unknown
+from flamenco_p2p.common.machine.own_folders import delete_tree, make_folder
 from flamenco_p2p.farm import software as records
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import Conflict, FarmError, Unknown
 from flamenco_p2p.farm.ids import RequestId, WorkerId, format_id
 from flamenco_p2p.farm.software import STOPPED, MachineSoftware, UpdateOrder, UpdateStep
 from flamenco_p2p.farm.statuses import WorkerStatus
@@ -31,7 +32,6 @@ from flamenco_p2p.features.software.offers import FolderCopies
 from flamenco_p2p.rules.settings.farm_settings import UPDATE_TO
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.disk import unused_path
-from flamenco_p2p.system.own_folders import delete_tree, make_folder
 
 log = logging.getLogger(__name__)
 
@@ -229,7 +229,7 @@ class Updater:
 
 
 def _install(unpacked: Path, folder: Path) -> None:
-    from flamenco_p2p.distribution.installed_files import mark_former_version
+    from flamenco_p2p.common.machine.installed_files import mark_former_version
     from flamenco_p2p.distribution.installer import install  # a node rarely needs it
 
     mark_former_version(folder)

@@ -25,17 +25,17 @@ from msgspec import Struct
 
 from flamenco_p2p import __version__
 from flamenco_p2p.bundled_files import is_in_image, standalone_folder, was_replaced
+from flamenco_p2p.common.errors import Conflict
+from flamenco_p2p.common.machine.own_folders import delete_tree
+from flamenco_p2p.common.machine.program_folder import COMMITTED_FILE, version_in
+from flamenco_p2p.common.machine.program_folder import PYTHON_FILE as PYTHON_FILE
+from flamenco_p2p.common.versions import Rank, version_key
 from flamenco_p2p.data_folder import FORMAT
 from flamenco_p2p.distribution import service
 from flamenco_p2p.distribution.archives import wheel_contents
-from flamenco_p2p.distribution.program_folder import COMMITTED_FILE, version_in
-from flamenco_p2p.distribution.program_folder import PYTHON_FILE as PYTHON_FILE
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.software import Build, UpdateFailure, UpdateOrder
-from flamenco_p2p.farm.versions import Rank, version_key
 from flamenco_p2p.features.software.rules import rank
 from flamenco_p2p.system.disk import read_json, write_atomically
-from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.system.tools import text_of
 
 if TYPE_CHECKING:
@@ -117,7 +117,7 @@ def write_state(data_dir: Path, state: UpdateState) -> None:
 def delete_unused_builds(data_dir: Path) -> None:
     if not (data_dir / FOLDER).is_dir():
         return
-    from flamenco_p2p.distribution.installed_files import versions_in  # few machines need it
+    from flamenco_p2p.common.machine.installed_files import versions_in  # few machines need it
 
     state = read_state(data_dir)
     tried = state.canary.order.build if state.canary else None

@@ -23,8 +23,8 @@ from msgspec import Struct, field
 from PIL import Image
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import TemporarilyUnavailable
 from flamenco_p2p.event_bus import EventBus
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.events import LastRendered, ThumbnailsCopied, ThumbnailStored
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.files.artifacts.store import ArtifactFolder, PartWriter, append, require_space

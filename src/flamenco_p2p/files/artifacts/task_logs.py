@@ -16,6 +16,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from flamenco_p2p.common.machine.own_folders import delete_tree
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm import ids
 from flamenco_p2p.farm.events import TaskLogged
@@ -23,7 +24,6 @@ from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, format_id
 from flamenco_p2p.files.artifacts import store
 from flamenco_p2p.files.artifacts.store import ArtifactFolder, PartWriter, last_bytes, size_of
 from flamenco_p2p.system.disk import replace
-from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.wire.files.artifacts import SaidInLogs, StoredPart, TaskSaid, log_part
 
 log = logging.getLogger(__name__)

@@ -25,16 +25,16 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.machine.own_folders import delete_tree
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.files.blobs.staging import has_integrity_mark, sha256_of
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import needs_write_access
 from flamenco_p2p.rules.files import file_names
 from flamenco_p2p.rules.files.file_names import is_safe_checkout_path, validate_file_path
 from flamenco_p2p.system.disk import copy, delete_file, link, real_path, replace
-from flamenco_p2p.system.own_folders import delete_tree
 
 TRIES: Final = 10
 ABANDONED_AFTER_S: Final = 24 * 3600.0

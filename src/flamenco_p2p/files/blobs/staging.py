@@ -23,13 +23,13 @@ from threading import Lock
 from typing import BinaryIO, Final
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import FarmError, InternalError
+from flamenco_p2p.common.errors import FarmError, InternalError
+from flamenco_p2p.common.machine.own_files import files_in
+from flamenco_p2p.common.machine.own_names import DATA_FOLDER, FILE_STORE
 from flamenco_p2p.farm.files import Blob
-from flamenco_p2p.rules.files.own_names import DATA_FOLDER, FILE_STORE
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import O_BINARY, PIECE_BYTES, delete_file, flush, replace, write_all
 from flamenco_p2p.system.errors import is_disk_full
-from flamenco_p2p.system.own_files import files_in
 from flamenco_p2p.wire.files.peers import count_parts, part_bytes, part_range
 
 MIN_FREE_BYTES: Final = 512 * 1024 * 1024

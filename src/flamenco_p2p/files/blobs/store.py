@@ -25,7 +25,7 @@ from pathlib import Path
 from threading import Lock
 from typing import BinaryIO, Final, ParamSpec, TypeVar
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.staging import (
     ProgressCallback,

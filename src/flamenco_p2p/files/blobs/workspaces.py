@@ -25,7 +25,16 @@ from tempfile import NamedTemporaryFile
 from threading import Lock
 from typing import Final, NamedTuple
 
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
+from flamenco_p2p.common.errors import TemporarilyUnavailable
+from flamenco_p2p.common.formats.windows_names import without_stand_ins
+from flamenco_p2p.common.machine.own_folders import (
+    delete_tree,
+    make_folder,
+    mark_beside,
+    mark_folder,
+    own_folders_in,
+)
+from flamenco_p2p.common.results.writer import is_backup
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs.staging import (
     Reservation,
@@ -35,18 +44,9 @@ from flamenco_p2p.files.blobs.staging import (
     sha256_of,
 )
 from flamenco_p2p.files.blobs.store import BlobStore
-from flamenco_p2p.in_blender.formats.windows_names import without_stand_ins
-from flamenco_p2p.in_blender.results.writer import is_backup
 from flamenco_p2p.rules.files.awaited_results import LIST_PLACE, AwaitedFiles, read_list
 from flamenco_p2p.rules.files.file_names import InvalidPath, PlatformFileNames, validate_file_path
 from flamenco_p2p.system.disk import clone, copy, delete_file, link, replace
-from flamenco_p2p.system.own_folders import (
-    delete_tree,
-    make_folder,
-    mark_beside,
-    mark_folder,
-    own_folders_in,
-)
 from flamenco_p2p.system.tools import user_id
 from flamenco_p2p.wire.files import checkout_manifest
 from flamenco_p2p.wire.files.checkout_manifest import MAX_LINE_BYTES, ManifestFile, sort_key

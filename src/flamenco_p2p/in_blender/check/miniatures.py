@@ -11,6 +11,7 @@ from typing import Any
 
 import bpy
 
+from ...common.check.tolerance import Picture
 from ..console import silence
 from ..handlers import muted
 from ..keys.obstacles import render_handlers
@@ -21,7 +22,6 @@ from ..rendering.open_animation import OpenAnimation
 from ..rendering.render_events import RenderEvents
 from ..scene import compositor
 from ..temporary_changes import changed
-from .tolerance import Picture
 
 _LONGER_SIDE = 128
 _SAMPLES = 4

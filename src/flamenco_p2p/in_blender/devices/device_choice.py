@@ -13,12 +13,12 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol import lines
+from ...common.tables.engines import DRAWING_ENGINES, OPTIX_DENOISER_NUMBER
 from ..console import end_answer, print_lines
 from ..handlers import forgets_frames
-from ..protocol import lines
 from ..scene import compositor, grease_pencil
 from ..scene.sequencer import all_strips
-from ..tables.engines import DRAWING_ENGINES, OPTIX_DENOISER_NUMBER
 from .device_list import cards_of_type, cycles_preferences, has_drawn_on_card
 
 _FIRST_WITH_OSL_ON_OPTIX = (3, 5)

@@ -8,9 +8,9 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol import lines
+from ...common.protocol.devices import Card, DeviceFacts, Drawer, numbered
 from ..console import print_lines
-from ..protocol import lines
-from ..protocol.devices import Card, DeviceFacts, Drawer, numbered
 
 _BUILD_OPTIONS = ("ALEMBIC", "CYCLES", "OPENVDB", "USD")
 _SOFTWARE_RENDERERS = ("llvmpipe", "softpipe", "swiftshader", "software", "basic render")

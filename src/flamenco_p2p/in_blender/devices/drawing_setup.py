@@ -6,7 +6,7 @@ from pathlib import Path
 
 import bpy
 
-from ..protocol.devices import VulkanCard, numbered
+from ...common.protocol.devices import VulkanCard, numbered
 from .device_list import is_software, print_answer, renderer_name
 
 

@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby, islice
 
-from ..protocol.frames import HoldFacts
-from ..protocol.keys import FrameKey, KeySet
+from ...common.protocol.frames import HoldFacts
+from ...common.protocol.keys import FrameKey, KeySet
 
 _MOST_PAIRS = 2000  # so many fit into a line; the farm may split later holds among machines
 

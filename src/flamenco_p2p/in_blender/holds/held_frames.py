@@ -11,13 +11,13 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from ...common.protocol import lines
+from ...common.protocol.frames import CheckFailure, HoldFacts, HoldFinding, HoldRequest
+from ...common.protocol.keys import NoKeys
 from ..console import print_lines
 from ..costs import Costs
 from ..keys.key_pass import key_maker
 from ..outputs.render_outputs import paths_of_render
-from ..protocol import lines
-from ..protocol.frames import CheckFailure, HoldFacts, HoldFinding, HoldRequest
-from ..protocol.keys import NoKeys
 from .equal_frames import EqualFrames
 from .hold_check import HoldCheck
 from .kept_frame import KeptFrame, is_retouched

@@ -6,9 +6,9 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-from ..check import budget
+from ...common.check import budget
+from ...common.check.tolerance import Picture, look_alike
 from ..check.animated_values import AnimatedValues, Channel
-from ..check.tolerance import Picture, look_alike
 from ..console import print_lines
 from ..costs import Costs
 from ..devices.device_choice import uses_card

@@ -11,13 +11,13 @@ from typing import Any
 
 import bpy
 
-from ..check.tolerance import look_alike
+from ...common.check.tolerance import look_alike
+from ...common.formats.image_metadata import edited_header
+from ...common.protocol import lines
 from ..devices.device_choice import uses_card
-from ..formats.image_metadata import edited_header
 from ..outputs.staged_paths import is_retouch, saving
 from ..pictures import previews
 from ..pictures.same_pixels import read_picture
-from ..protocol import lines
 from ..scene import compositor
 from ..scene.animation import animated_paths
 from ..scene.saved_files import extension_of, node_files, node_path, view_suffixes

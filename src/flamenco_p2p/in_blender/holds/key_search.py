@@ -9,12 +9,12 @@ from __future__ import annotations
 import time
 from typing import Any
 
+from ...common.protocol import lines
 from ..check.animated_values import AnimatedValues
 from ..console import print_lines
 from ..costs import Costs
 from ..keys.key_pass import make_keys
 from ..keys.obstacles import check_handlers
-from ..protocol import lines
 from ..rendering.set_timer import WorkClock
 from ..scene import compositor
 from .equal_frames import EqualFrames

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ..check import budget
+from ...common.check import budget
 from ..costs import Costs
 
 LEAST_SHARE = 0.1  # of a frame's time that must be saved

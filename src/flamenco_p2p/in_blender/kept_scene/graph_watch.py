@@ -8,10 +8,10 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol.keys import NoKeys
 from ..handlers import handling
 from ..keys.dependency_cycles import has_cycle
 from ..keys.driver_obstacles import check_failures
-from ..protocol.keys import NoKeys
 from .safe_scenes import Unsafe, Watched
 
 _SHAPES = ("CURVE", "CURVES", "FONT", "MESH", "POINTCLOUD", "SURFACE")

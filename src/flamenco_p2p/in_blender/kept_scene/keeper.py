@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from ..check.tolerance import Picture, look_alike
+from ...common.check.tolerance import Picture, look_alike
+from ...common.protocol import lines
+from ...common.protocol.frames import SceneFacts, SceneRequest
 from ..console import end_answer, print_lines
 from ..costs import Costs
 from ..devices.device_choice import uses_card
 from ..giving_up import give_up
-from ..protocol import lines
-from ..protocol.frames import SceneFacts, SceneRequest
 from ..rendering.frame_sequence import FrameSequence
 from .account import Account
 from .graph_watch import GraphWatch

@@ -11,14 +11,14 @@ from typing import Any, NamedTuple
 
 import bpy
 
+from ...common.protocol.keys import NoKeys
+from ...common.tables import timeless_types
 from ..keys import obstacles
 from ..keys.dependency_cycles import has_cycle
 from ..keys.persistent_data import displaces, has_volume, part_that_follows_camera, reads_camera
 from ..keys.survey import Survey, is_in_use, subdivides_adaptively, used_nodes
-from ..protocol.keys import NoKeys
 from ..scene import compositor
 from ..scene.judged_settings import used_blocks
-from ..tables import timeless_types
 from .changes import ChangingPaths, with_users
 
 OLDEST_BLENDER, NEWEST_BLENDER = (4, 5), (5, 3)

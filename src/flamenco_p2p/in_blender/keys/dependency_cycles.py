@@ -18,8 +18,8 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol.keys import NoKeys
 from ..check.animated_values import AnimatedValues
-from ..protocol.keys import NoKeys
 from .driver_obstacles import check_failures
 from .dump import not_dumping
 from .engine import visit_layers

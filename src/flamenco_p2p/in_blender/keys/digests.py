@@ -9,7 +9,7 @@ from typing import Any
 
 import bpy
 
-from ..protocol.keys import NoKeys
+from ...common.protocol.keys import NoKeys
 from .dump import active_dump
 from .dump_texts import Title
 from .objects import add_data, add_object

@@ -10,7 +10,7 @@ from typing import Any
 
 import bpy
 
-from ..protocol.keys import NoKeys
+from ...common.protocol.keys import NoKeys
 
 _PURE_BUILTINS = ("abs", "all", "any", "bool", "float", "int", "len", "max", "min", "round", "sum")
 _PURE_NAMES = {name: getattr(builtins, name) for name in _PURE_BUILTINS}

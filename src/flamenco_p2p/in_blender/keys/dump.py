@@ -10,7 +10,7 @@ from typing import Any
 
 import bpy
 
-from ..protocol.frame_inputs import ORDER, InputLine
+from ...common.protocol.frame_inputs import ORDER, InputLine
 from .dump_notes import Notes, Place, Values
 from .dump_texts import Text, Title, digest_text, quoted, title_of, title_of_data, value_text
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..tables import timeless_types
+from ...common.tables import timeless_types
 
 # Cycles calculates these in the order of the edges.
 _OUTPUTS_FROM_EDGES = ("Pointiness", "Random Per Island")

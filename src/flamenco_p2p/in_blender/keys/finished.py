@@ -6,7 +6,7 @@ from typing import Any
 
 import bpy
 
-from ..protocol.keys import NoKeys
+from ...common.protocol.keys import NoKeys
 from ..scene import compositor
 from ..scene.saved_files import node_files, node_path
 from ..scene.sequencer import top_strips

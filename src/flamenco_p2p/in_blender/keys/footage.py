@@ -6,7 +6,7 @@ from array import array
 from pathlib import Path
 from typing import Any
 
-from ..protocol.keys import NoKeys
+from ...common.protocol.keys import NoKeys
 from .files import content_or_path, number_in, path_of, with_number
 from .reading import Reading
 from .texture_cache import cached_files, only_reads_cache

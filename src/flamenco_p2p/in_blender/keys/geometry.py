@@ -10,7 +10,7 @@ from typing import Any
 
 import bpy
 
-from ..protocol.keys import NoKeys
+from ...common.protocol.keys import NoKeys
 from .edges import edge_attributes
 from .files import content_or_path, path_of, with_number
 from .reading import Reading

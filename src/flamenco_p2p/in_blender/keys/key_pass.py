@@ -12,9 +12,9 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol.keys import FrameKey, KeySet, NoKeys
 from ..check.animated_values import AnimatedValues
 from ..console import silence
-from ..protocol.keys import FrameKey, KeySet, NoKeys
 from ..scene import compositor
 from . import obstacles
 from .dependency_cycles import CycleCheck, has_cycle

@@ -9,9 +9,9 @@ from typing import Any
 
 import bpy
 
-from ..protocol.keys import NoKeys
-from ..tables import timeless_types
-from ..tables.timeless_types.common_nodes import FUNCTION_NODES, OTHER_NODES
+from ...common.protocol.keys import NoKeys
+from ...common.tables import timeless_types
+from ...common.tables.timeless_types.common_nodes import FUNCTION_NODES, OTHER_NODES
 
 _PLAIN_SOCKETS = {
     "BOOLEAN",

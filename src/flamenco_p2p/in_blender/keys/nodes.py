@@ -7,8 +7,8 @@ from typing import Any
 
 import bpy
 
-from ..protocol.keys import NoKeys
-from ..tables import timeless_types
+from ...common.protocol.keys import NoKeys
+from ...common.tables import timeless_types
 from .files import path_of
 from .footage import add_shown_frame
 from .node_inputs import check_inputs

@@ -7,8 +7,8 @@ from typing import Any
 
 import bpy
 
-from ..protocol.keys import NeedsEarlierFrames, NoKeys
-from ..tables import timeless_types
+from ...common.protocol.keys import NeedsEarlierFrames, NoKeys
+from ...common.tables import timeless_types
 from .files import file_digest, path_of
 from .geometry import add_attributes, add_grids, add_weights, mesh_of
 from .particles import add_particles, add_smoke

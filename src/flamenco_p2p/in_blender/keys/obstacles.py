@@ -7,13 +7,13 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol.keys import NoKeys
+from ...common.tables import timeless_types
+from ...common.tables.engines import BUILT_IN_ENGINES, NEWEST_DENOISER
 from ..handlers import is_ours
-from ..protocol.keys import NoKeys
 from ..scene.animation import action_users, is_animated, played_curves
 from ..scene.sequencer import renders_sequencer, top_strips
 from ..scripts.script_memory import is_of_addon
-from ..tables import timeless_types
-from ..tables.engines import BUILT_IN_ENGINES, NEWEST_DENOISER
 from .driver_obstacles import check_drivers
 from .simulation_obstacles import check_bodies, check_simulations
 from .survey import Survey

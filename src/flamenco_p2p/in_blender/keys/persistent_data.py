@@ -7,7 +7,7 @@ from typing import Any
 
 import bpy
 
-from ..protocol.keys import NeedsEarlierFrames
+from ...common.protocol.keys import NeedsEarlierFrames
 from ..scene.animation import animated_paths
 from .survey import Survey, used_nodes
 

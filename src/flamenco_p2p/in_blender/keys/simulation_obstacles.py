@@ -6,12 +6,12 @@ import re
 from collections import Counter
 from typing import Any
 
-from ..protocol.keys import NoKeys
+from ...common.protocol.keys import NoKeys
+from ...common.tables.simulation_kinds import SimulationKind
+from ...common.tables.zone_nodes import ZONE
 from ..scene.animation import is_animated
 from ..scene.simulation_zones import simulated_by_nodes
 from ..scene.simulations import moves_bodies, unbaked_simulations
-from ..tables.simulation_kinds import SimulationKind
-from ..tables.zone_nodes import ZONE
 from .files import path_of
 from .stored_data import stored_arrays
 

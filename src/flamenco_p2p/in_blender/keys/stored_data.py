@@ -14,7 +14,7 @@ from typing import Any, BinaryIO
 
 import bpy
 
-from ..protocol.keys import NoKeys
+from ...common.protocol.keys import NoKeys
 
 _OLD_START = b"BLENDER-v"
 _NEW_START = b"BLENDER17-01v"  # since 5.0

@@ -10,7 +10,7 @@ from typing import Any
 
 import bpy
 
-from ..tables import timeless_types
+from ...common.tables import timeless_types
 
 _WITHOUT_UV = timeless_types.NODES - {
     "ShaderNodeAttribute",

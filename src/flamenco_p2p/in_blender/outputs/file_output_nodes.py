@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 import bpy
 
+from ...common.protocol import lines
 from ..console import print_lines
-from ..protocol import lines
 from ..scene import compositor
 from ..scene.saved_files import has_file_name, node_files, path_names_file, path_property
 from .paths import folder_names, resolve, valid_path

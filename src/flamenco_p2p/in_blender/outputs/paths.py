@@ -11,8 +11,8 @@ from typing import Any
 
 import bpy
 
-from ..formats.path_templates import PathTemplates, safe_name
-from ..formats.windows_names import template_with_stand_ins
+from ...common.formats.path_templates import PathTemplates, safe_name
+from ...common.formats.windows_names import template_with_stand_ins
 
 _FIRST_WITH_TEMPLATES = (4, 5, 0)
 

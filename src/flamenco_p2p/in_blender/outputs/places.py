@@ -11,8 +11,8 @@ from pathlib import Path
 
 import bpy
 
+from ...common.protocol import lines
 from ..console import print_on_new_line
-from ..protocol import lines
 from .paths import (
     artists_file,
     escape_braces,

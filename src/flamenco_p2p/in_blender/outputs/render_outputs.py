@@ -23,10 +23,10 @@ from urllib.parse import parse_qsl
 
 import bpy
 
+from ...common.protocol import lines
 from ..console import print_on_new_line
 from ..handlers import forgets_frames, is_ours
 from ..overrides.properties import HELD_OVERRIDES
-from ..protocol import lines
 from ..scripts.script_files import ScriptFiles, watched_files
 from .file_output_nodes import Nodes, paths_of_nodes
 from .paths import escape_braces, path_below, with_slashes

@@ -20,11 +20,11 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol import lines
+from ...common.results.staging import discard_staged, put_staged_in_place, unstaged
+from ...common.results.writer import Writer
 from ..console import end_answer
 from ..handlers import forgets_frames
-from ..protocol import lines
-from ..results.staging import discard_staged, put_staged_in_place, unstaged
-from ..results.writer import Writer
 from ..scene.saved_files import path_names_file, path_property
 from ..scene.view_layers import update_view_layers
 from ..scripts.script_files import watched_files

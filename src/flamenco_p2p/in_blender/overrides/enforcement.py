@@ -18,8 +18,8 @@ from typing import Any, NamedTuple
 
 import bpy
 
+from ...common.protocol import lines
 from ..outputs.paths import artists_file
-from ..protocol import lines
 from .muting import mute_animation
 from .obstacles import comes_from_bake, rivals, shown_scenes, why_ignored
 from .properties import (

@@ -14,7 +14,7 @@ from typing import Any
 
 import bpy
 
-from ..protocol.pictures import (
+from ...common.protocol.pictures import (
     ANSWER_FILE,
     PICTURE_FILE,
     REQUEST_FILE,

@@ -9,8 +9,8 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol import lines
 from ..console import print_lines
-from ..protocol import lines
 from ..temporary_changes import changed
 
 _PREVIEW_FORMATS = ("OPEN_EXR", "OPEN_EXR_MULTILAYER", "HDR", "DPX", "CINEON")

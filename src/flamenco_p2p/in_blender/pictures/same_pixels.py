@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 import bpy
 
-from ..check.tolerance import Picture, look_alike
+from ...common.check.tolerance import Picture, look_alike
+from ...common.protocol import lines
+from ...common.protocol.pictures import ComparisonRequest
 from ..console import print_lines
-from ..protocol import lines
-from ..protocol.pictures import ComparisonRequest
 from .conversion import flattened
 
 _DITHER = 2 / 255  # Blender moves values so far when it stores them with 8 bits

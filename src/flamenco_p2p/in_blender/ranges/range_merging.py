@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 import bpy
 
-from ..formats.exr_headers import first_header, size_of
+from ...common.formats.exr_headers import first_header, size_of
 from ..rendering.pass_pixels import Pixels, transfer
 
 SKETCH = "sketch"

@@ -20,9 +20,9 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol import lines
+from ...common.protocol.frames import RangeFacts
 from ..pictures import previews
-from ..protocol import lines
-from ..protocol.frames import RangeFacts
 from ..scene import compositor
 from ..temporary_changes import changed
 from . import range_merging

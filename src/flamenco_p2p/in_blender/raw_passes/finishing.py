@@ -12,7 +12,7 @@ from typing import Any, ClassVar
 
 import bpy
 
-from ..protocol.raw_passes import SUFFIX
+from ...common.protocol.raw_passes import SUFFIX
 from ..rendering.pass_pixels import transfer
 from ..temporary_changes import changed
 from .pass_file import Pass, PassFile, digest_of, read_pass_file

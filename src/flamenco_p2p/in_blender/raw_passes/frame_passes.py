@@ -6,12 +6,12 @@ import json
 from collections.abc import Sequence
 from typing import Any
 
+from ...common.protocol import lines
+from ...common.protocol.raw_passes import PassFacts, PassRequest
+from ...common.protocol.shared_files import FileVersion, was_saved_again
 from ..console import print_lines
 from ..costs import Costs
 from ..devices.device_choice import uses_card
-from ..protocol import lines
-from ..protocol.raw_passes import PassFacts, PassRequest
-from ..protocol.shared_files import FileVersion, was_saved_again
 from ..rendering.frame_sequence import FrameSequence
 from .finishing import Finisher, intact_passes
 from .limits import why_no_passes

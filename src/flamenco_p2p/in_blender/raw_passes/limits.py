@@ -6,8 +6,8 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol.keys import NoKeys
 from ..keys import obstacles
-from ..protocol.keys import NoKeys
 from ..scene import compositor
 
 _TRIED_BLENDERS = ((4, 5), (5, 3))

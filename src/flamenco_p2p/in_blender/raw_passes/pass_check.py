@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 
-from ..check.tolerance import Picture, look_alike
+from ...common.check.tolerance import Picture, look_alike
+from ...common.protocol import lines
+from ...common.protocol.frames import CheckFailure
 from ..console import print_lines
-from ..protocol import lines
-from ..protocol.frames import CheckFailure
 from .pass_file import PassFile
 
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO, NamedTuple
 
-from ..formats.exr_headers import Header, channels_of, has_plain_floats, headers_in, size_of
+from ...common.formats.exr_headers import Header, channels_of, has_plain_floats, headers_in, size_of
 from ..rendering.pass_pixels import Pixels
 
 _CHANNEL_ORDER = "RGBUVXYZWA"  # OpenEXR sorts them by the alphabet

@@ -16,8 +16,8 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol.raw_passes import INCOMING_FOLDER, SUFFIX, PassRequest
 from ..costs import Costs
-from ..protocol.raw_passes import INCOMING_FOLDER, SUFFIX, PassRequest
 from ..temporary_changes import changed
 from .pass_file import PassFile, digest_of, read_pass_file
 from .saving_cost import SavingCost

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 
 import bpy
 
-from ..protocol.lines import AddonFailure
+from ...common.protocol.lines import AddonFailure
 
 _WITHOUT_WINDOW = re.compile(
     r"GPU functions for drawing|in background mode|"

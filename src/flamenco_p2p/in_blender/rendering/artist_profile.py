@@ -16,7 +16,7 @@ from typing import Any
 
 import bpy
 
-from ..protocol import lines
+from ...common.protocol import lines
 from .addon_failures import diagnose
 
 _ADDONS_FOLDER = "addons"

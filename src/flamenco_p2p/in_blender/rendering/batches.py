@@ -7,9 +7,9 @@ import os
 import tempfile
 import time
 
+from ...common.protocol import lines
+from ...common.protocol.frames import RenderRequest
 from ..console import flush_output
-from ..protocol import lines
-from ..protocol.frames import RenderRequest
 
 
 class Batch:

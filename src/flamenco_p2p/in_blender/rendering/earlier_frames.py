@@ -18,13 +18,13 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol import lines
+from ...common.tables.engines import DRAWING_ENGINES
 from ..handlers import handling, muted
 from ..outputs.staged_paths import discarding
-from ..protocol import lines
 from ..scene.motion_times import motion_times
 from ..scene.simulations import moves_bodies
 from ..scripts.script_memory import handlers_after_frame
-from ..tables.engines import DRAWING_ENGINES
 from ..temporary_changes import changed
 from .render_calls import render_frames, set_frame_unnoticed
 

@@ -12,12 +12,12 @@ from typing import Any
 
 import bpy
 
+from ...common.tables.engines import DRAWING_ENGINES
 from ..console import silence
 from ..handlers import call_handlers, handling, is_ours, muted
 from ..scene import compositor
 from ..scene.motion_times import motion_times
 from ..scene.sequencer import renders_sequencer
-from ..tables.engines import DRAWING_ENGINES
 from .earlier_frames import call_quietly, goes_on_from_frame_to_frame, print_begin, print_progress
 from .open_animation import can_skip
 from .render_calls import set_frame_unnoticed, switch_camera

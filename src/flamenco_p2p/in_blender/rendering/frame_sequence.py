@@ -12,15 +12,15 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol import lines
+from ...common.tables.engines import DRAWING_ENGINES
 from ..console import end_answer, print_lines, silence
 from ..costs import Costs
 from ..handlers import handling, is_ours
-from ..protocol import lines
 from ..scene.drivers import find_drivers, keep_driver_values
 from ..scene.motion_times import shows_motion
 from ..scene.simulations import simulates, unbaked_simulations
 from ..scripts.script_memory import drivers_remember, handlers_after_frame, handlers_remember
-from ..tables.engines import DRAWING_ENGINES
 from ..temporary_changes import changed
 from .earlier_frames import (
     goes_on_from_frame_to_frame,

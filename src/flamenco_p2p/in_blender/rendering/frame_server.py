@@ -21,11 +21,8 @@ from pathlib import Path
 
 import bpy
 
-from ..console import end_answer, print_lines, silence
-from ..devices.device_choice import count_cards, is_assisted_by_card, is_drawn
-from ..giving_up import report_to_node
-from ..protocol import lines
-from ..protocol.frames import (
+from ...common.protocol import lines
+from ...common.protocol.frames import (
     END_BATCH,
     FAILED,
     NO_REQUESTS_STATUS,
@@ -33,6 +30,9 @@ from ..protocol.frames import (
     QuestionMessage,
     RenderAnswer,
 )
+from ..console import end_answer, print_lines, silence
+from ..devices.device_choice import count_cards, is_assisted_by_card, is_drawn
+from ..giving_up import report_to_node
 from . import open_animation
 from .render_session import RenderSession
 

@@ -13,10 +13,10 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol import lines
 from ..console import print_lines
 from ..handlers import handling
 from ..overrides.properties import HELD_OVERRIDES
-from ..protocol import lines
 from ..scene import compositor
 from ..scene.sequencer import top_strips
 

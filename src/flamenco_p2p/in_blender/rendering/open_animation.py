@@ -24,13 +24,13 @@ from typing import Any
 
 import bpy
 
+from ...common.tables.engines import BUILT_IN_ENGINES
 from ..console import silence
 from ..giving_up import give_up
 from ..handlers import call_handlers, handling, muted
 from ..outputs.paths import escape_braces
 from ..scene.sequencer import all_strips
 from ..scene.view_layers import update_view_layers
-from ..tables.engines import BUILT_IN_ENGINES
 from ..temporary_changes import changed
 from .render_calls import call_animation, set_frame_unnoticed
 from .render_events import RenderEvents

@@ -8,9 +8,9 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol import lines
 from ..console import print_lines
 from ..handlers import forgets_frames
-from ..protocol import lines
 
 _EVERY_S = 1.0
 

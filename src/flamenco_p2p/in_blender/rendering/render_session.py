@@ -16,6 +16,9 @@ from typing import TYPE_CHECKING, Any
 
 import bpy
 
+from ...common.protocol import lines
+from ...common.protocol.frames import HoldRequest, ImageRequest, RenderRequest, SceneRequest
+from ...common.protocol.shared_files import FileVersion
 from ..console import end_answer, flush_output, print_lines
 from ..costs import Costs
 from ..handlers import is_ours
@@ -24,9 +27,6 @@ from ..outputs.paths import escape_braces
 from ..outputs.staged_paths import stage_outputs
 from ..pictures import previews
 from ..pictures.previews import save_preview
-from ..protocol import lines
-from ..protocol.frames import HoldRequest, ImageRequest, RenderRequest, SceneRequest
-from ..protocol.shared_files import FileVersion
 from ..ranges.range_rendering import ImageSession
 from ..scripts.script_files import watched_files
 from ..scripts.script_memory import is_of_addon

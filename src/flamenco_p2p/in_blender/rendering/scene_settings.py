@@ -10,11 +10,11 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol import lines
 from ..console import print_on_new_line
 from ..handlers import forgets_frames
 from ..outputs.paths import escape_braces
 from ..overrides.properties import HELD_OVERRIDES
-from ..protocol import lines
 from ..scripts.script_files import watched_files
 
 # Formats whose names on Blender's command line differ from those in its Python API.

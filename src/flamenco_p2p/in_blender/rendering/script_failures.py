@@ -11,9 +11,9 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol import lines
 from ..console import end_answer
 from ..handlers import handling
-from ..protocol import lines
 
 
 @contextmanager

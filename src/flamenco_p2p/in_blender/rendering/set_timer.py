@@ -10,9 +10,9 @@ from typing import Any
 
 import bpy
 
+from ...common.tables.engines import DRAWING_ENGINES
 from ..costs import Costs
 from ..handlers import handling, is_ours
-from ..tables.engines import DRAWING_ENGINES
 
 # Python reads the evaluated scene about this fast.
 _PER_BLOCK_S = 5e-4

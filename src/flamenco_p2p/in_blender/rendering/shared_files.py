@@ -6,7 +6,7 @@ from pathlib import Path
 
 import bpy
 
-from ..protocol.shared_files import FileVersion
+from ...common.protocol.shared_files import FileVersion
 
 FileStates = dict[str, tuple[int, int] | None]
 

@@ -9,10 +9,10 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol import lines
 from ..console import print_lines
 from ..costs import Costs
 from ..handlers import handling
-from ..protocol import lines
 from .earlier_frames import goes_on_from_frame_to_frame
 
 

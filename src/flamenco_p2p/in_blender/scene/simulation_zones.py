@@ -9,7 +9,7 @@ from typing import Any
 
 import bpy
 
-from ..tables.zone_nodes import END_SUFFIXES, MENU_SWITCH, OLDEST_BLENDER, SWITCHES, ZONE
+from ...common.tables.zone_nodes import END_SUFFIXES, MENU_SWITCH, OLDEST_BLENDER, SWITCHES, ZONE
 from .animation import channelbags
 
 

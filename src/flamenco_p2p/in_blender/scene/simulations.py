@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 import bpy
 
-from ..tables.simulation_kinds import PHYSICS_WITHOUT_BAKE, SimulationKind
+from ...common.tables.simulation_kinds import PHYSICS_WITHOUT_BAKE, SimulationKind
 from .animation import is_animated
 from .simulation_zones import simulated_by_nodes
 

@@ -12,10 +12,10 @@ from typing import Any
 
 import bpy
 
+from ...common.tables.simulation_kinds import SimulationKind
 from ..handlers import handling, is_ours
 from ..scripts.script_memory import handlers_only_read_the_frame
 from ..scripts.script_reads import has_import_nodes
-from ..tables.simulation_kinds import SimulationKind
 from .drivers import find_drivers
 from .simulations import simulates
 

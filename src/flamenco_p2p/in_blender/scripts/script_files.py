@@ -90,7 +90,7 @@ class ScriptFiles:
             variables = getattr(sys.modules[name], "__dict__", {})
             path = _absolute(variables.get("__file__") or os.sep)
             is_installed = "site-packages" in path.parts or path.is_relative_to(sys.base_prefix)
-            is_installed |= path.is_relative_to(FOLDER)
+            is_installed |= path.is_relative_to(FOLDER.parent)
             if path.suffix == ".py" and path.is_relative_to(project) and not is_installed:
                 variables["__of_project__"] = True
 

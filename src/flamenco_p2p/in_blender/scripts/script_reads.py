@@ -20,10 +20,10 @@ from typing import Any, NamedTuple
 
 import bpy
 
+from ...common.protocol import lines
+from ...common.protocol.lines import Observed
 from ..handlers import forgets_frames
 from ..loader import FOLDER
-from ..protocol import lines
-from ..protocol.lines import Observed
 
 # Paths are texts here: this runs for each file that Python touches.
 # ruff: noqa: PTH100, PTH118, PTH120, PTH207

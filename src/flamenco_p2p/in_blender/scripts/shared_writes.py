@@ -12,9 +12,9 @@ from pathlib import Path
 
 import bpy
 
+from ...common.protocol import lines
+from ...common.results.writer import Version, Writer, version_of
 from ..console import print_on_new_line
-from ..protocol import lines
-from ..results.writer import Version, Writer, version_of
 
 
 class SharedWrites:

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import bpy
 
+from ...common.protocol import lines
 from ..console import print_on_new_line
-from ..protocol import lines
 
 
 def _origins_of_appended_data() -> set[str]:

@@ -19,8 +19,8 @@ from threading import Thread
 from typing import Any
 from urllib.parse import urlencode
 
-from ..formats.path_templates import PathTemplates, safe_name
-from ..formats.prefixes import shared_length
+from ...common.formats.path_templates import PathTemplates, safe_name
+from ...common.formats.prefixes import shared_length
 from ..scene.compositor import nodes as compositor_nodes
 from ..scene.saved_files import extension_of, node_files, node_path, path_names_file, view_suffixes
 from ..scene.sequencer import all_strips, renders_sequencer

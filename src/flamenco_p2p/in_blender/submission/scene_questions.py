@@ -17,14 +17,14 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol.scenes import SceneAnswer, SceneQuestion, SceneSummary, SettingsQuestion
 from ..devices.device_choice import wants_card
 from ..overrides.enforcement import DoesNotHold, Overrides
-from ..protocol.scenes import SceneAnswer, SceneQuestion, SceneSummary, SettingsQuestion
 from ..scene.viewport import may_read_geometry, without_modifiers
 from . import setting_values
+from .contents import read_contents
 from .frame_order import WHOLE_SHOT_FIRST, order_settings
 from .scene_output import NODE_FOLDERS, BadOutputPath, output_of
-from .stored_variants import read_contents
 from .used_addons import used_addons
 
 _MAX_NAMES = 30

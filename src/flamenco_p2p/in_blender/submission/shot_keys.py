@@ -12,15 +12,15 @@ from typing import Any
 
 import bpy
 
+from ...common.check.tolerance import Picture
+from ...common.protocol.keys import NeedsEarlierFrames, NoKeys
+from ...common.protocol.miniatures import Miniature, MiniatureRequest, write_miniature
+from ...common.protocol.shot_keys import LONGEST_WAIT_S, KeyAnswer, KeyRequest, PixelFormat
 from ..check.miniatures import render_miniatures
-from ..check.tolerance import Picture
 from ..devices.device_choice import uses_card
 from ..keys.dump import dumping
 from ..keys.key_pass import key_maker, make_keys
 from ..overrides import enforcement
-from ..protocol.keys import NeedsEarlierFrames, NoKeys
-from ..protocol.miniatures import Miniature, MiniatureRequest, write_miniature
-from ..protocol.shot_keys import LONGEST_WAIT_S, KeyAnswer, KeyRequest, PixelFormat
 from ..raw_passes.limits import why_no_passes
 from ..rendering.command_line import open_for_rendering
 from ..rendering.scene_settings import set_format

@@ -14,7 +14,7 @@ from typing import Any
 
 import bpy
 
-from ..protocol.scenes import AddonFacts
+from ...common.protocol.scenes import AddonFacts
 from .addon_code import SUBMITTERS, Addon
 from .property_uses import data_blocks, data_kinds, properties_on_path, stored_names, used_paths
 from .registrations import Registrations, registered_classes, registered_handlers

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import bpy
 
+from ...common.protocol.videos import ENCODED, READY, SegmentRequest, VideoRequest
 from ..console import end_answer
-from ..protocol.videos import ENCODED, READY, SegmentRequest, VideoRequest
 from .video_rendering import save_video
 
 _HEADER_BYTES = 1 << 16

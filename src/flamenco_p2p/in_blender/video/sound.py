@@ -12,7 +12,7 @@ from typing import Any
 
 import bpy
 
-from ..protocol.videos import SCENE_SETTINGS, VideoRequest
+from ...common.protocol.videos import SCENE_SETTINGS, VideoRequest
 
 _MAX_VOLUME = 100  # no scene or strip can be louder
 

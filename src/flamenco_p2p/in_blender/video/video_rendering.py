@@ -18,11 +18,11 @@ from typing import Any
 
 import bpy
 
+from ...common.protocol import lines
+from ...common.protocol.videos import FINAL_STEM, SCENE_SETTINGS, VideoRequest
 from ..console import print_on_new_line
 from ..outputs.paths import escape_braces, resolve, valid_path
 from ..overrides.enforcement import set_for_video
-from ..protocol import lines
-from ..protocol.videos import FINAL_STEM, SCENE_SETTINGS, VideoRequest
 from ..scene.sequencer import top_strips
 from .colours import keep_strip_colours, save_pictures
 from .final_format import use_final_format

@@ -19,8 +19,8 @@ from typing import Final, NamedTuple
 from flamenco_p2p import clock
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.peer_files import PeerFiles
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.files.artifacts.previews import Previews, QueueFull, Thumbnails
 from flamenco_p2p.files.artifacts.store import ArtifactStore

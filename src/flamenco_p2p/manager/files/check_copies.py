@@ -11,6 +11,7 @@ from pathlib import Path
 
 from msgspec import json
 
+from flamenco_p2p.common.machine.own_folders import delete_tree
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.ids import format_id
@@ -18,7 +19,6 @@ from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.files.check_copies import copies_folder
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.system import drives
-from flamenco_p2p.system.own_folders import delete_tree
 
 log = logging.getLogger(__name__)
 

@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm import job_decisions
 from flamenco_p2p.farm.decisions import AnyDecision
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, RequestId, TaskKey
 from flamenco_p2p.farm.journal import requested_by

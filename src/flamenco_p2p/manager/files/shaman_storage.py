@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import Conflict, FarmError
+from flamenco_p2p.common.errors import Conflict, FarmError
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import RequestId, format_id
 from flamenco_p2p.files.blobs.checkouts import Checkouts, collect_garbage

@@ -16,6 +16,8 @@ import msgspec
 from msgspec import UNSET
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, FarmError, Refused, Unfitting, Unknown
+from flamenco_p2p.common.notices import Notice, causes
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.cluster import DISTRUSTED_PREFIX
@@ -27,7 +29,6 @@ from flamenco_p2p.farm.decisions import (
     Proposer,
 )
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.errors import Conflict, FarmError, Refused, Unfitting, Unknown
 from flamenco_p2p.farm.ids import (
     FINAL_VIDEO_TASK,
     FarmId,
@@ -40,7 +41,6 @@ from flamenco_p2p.farm.ids import (
 from flamenco_p2p.farm.jobs import Job, JobEdit, Overrides, Task
 from flamenco_p2p.farm.journal import requested_by
 from flamenco_p2p.farm.levels import DEVICE_NEEDS, EARLIER_END, LATEST_REQUESTS, OVERRIDES
-from flamenco_p2p.farm.notices import Notice, causes
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.manager.context import ManagerPart, find_job, find_task
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage

@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 
 import msgspec
 
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK, JobId, RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import ExtendJob
 from flamenco_p2p.farm.jobs import Job

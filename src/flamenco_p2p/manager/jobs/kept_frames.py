@@ -11,10 +11,10 @@ from typing import Final
 import msgspec
 from msgspec import UNSET, structs
 
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.completion import KeptSource
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import parse_blob
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id, parse_id
 from flamenco_p2p.farm.jobs import Job, JobSpec

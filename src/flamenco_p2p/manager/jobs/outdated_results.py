@@ -14,7 +14,7 @@ from typing import Final
 from msgspec import msgpack
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.events import JobChanged, JobMerged
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_decisions import ExtendJob, FollowRequests

@@ -11,18 +11,18 @@ from typing import Final, NamedTuple
 from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, Refused
+from flamenco_p2p.common.notices import Notice, said
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm import job_reports as reports
 from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.completion import Read
 from flamenco_p2p.farm.devices import OPTIX_DENOISER
-from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import DismissFailure
 from flamenco_p2p.farm.jobs import Attempt, FrameProgress, Job, Task
 from flamenco_p2p.farm.levels import FAIR_FAILURES
-from flamenco_p2p.farm.notices import Notice, said
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.features.provider.manager import ProviderRequests
 from flamenco_p2p.manager.context import ManagerPart, find_job, find_task

@@ -17,9 +17,9 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from msgspec import structs
 
+from flamenco_p2p.common.errors import Conflict, Refused, TooLarge
 from flamenco_p2p.compiler.job_compiler import JobCompiler, UnknownJobType
 from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.errors import Conflict, Refused, TooLarge
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import ExtendJob
 from flamenco_p2p.farm.jobs import Job

@@ -16,12 +16,15 @@ import msgspec
 from msgspec import UNSET, Struct, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import FarmError, InternalError, NotManager, Refused
+from flamenco_p2p.common.notices import Notice, warnings
+from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.compiler.job_compiler import CompiledJob, JobCompiler
 from flamenco_p2p.compiler.messages import CompileRequest
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.decisions import Applied
-from flamenco_p2p.farm.errors import FarmError, InternalError, NotManager, Refused, single_error
+from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.jobs import NO_CHANGE, ConditionsChange, Job, JobSpec
 from flamenco_p2p.farm.kept import Keep
@@ -34,9 +37,7 @@ from flamenco_p2p.farm.levels import (
     SHARED_FILES,
     VERSION_NUMBERS,
 )
-from flamenco_p2p.farm.notices import Notice, warnings
 from flamenco_p2p.farm.statuses import DesiredState
-from flamenco_p2p.farm.text import normalize_name
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.jobs.control import JobControl, require_level, require_overrides_known
 from flamenco_p2p.manager.jobs.kept_frames import Keeping

@@ -16,10 +16,10 @@ from typing import Final
 from msgspec import structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.text import job_title
 from flamenco_p2p.farm.ids import JobId, format_id, short_id
 from flamenco_p2p.farm.jobs import JobSpec, ShotVersion
 from flamenco_p2p.farm.levels import VERSION_NUMBERS
-from flamenco_p2p.farm.text import job_title
 from flamenco_p2p.rules.jobs.shots import ShotFile, continues, shot_file
 
 # This many jobs with a changed title are remembered, which is as many jobs as the web page loads at

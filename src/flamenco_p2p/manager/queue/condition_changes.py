@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.ids import JobId, RequestId, format_id
 from flamenco_p2p.farm.job_decisions import SetConditions
 from flamenco_p2p.farm.jobs import NO_CHANGE, ConditionsChange, JobDependency

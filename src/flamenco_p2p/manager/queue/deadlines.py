@@ -20,18 +20,19 @@ from typing import Final
 from msgspec import msgpack, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, Unknown
+from flamenco_p2p.common.machine.own_folders import Contents, delete_paths, is_link
+from flamenco_p2p.common.results.writer import Writer
+from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.deadlines import ComparedFrame, DeadlineOutlook, DeadlineState
-from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, format_task_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.levels import RESTARTED_HOLDS
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState
 from flamenco_p2p.farm.tasks import PackedTask, TaskRole
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.farm.workers import Takes
-from flamenco_p2p.in_blender.results.writer import Writer
 from flamenco_p2p.manager.context import ManagerPart, find_job, find_task
 from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.queue.waiting_jobs import local_time
@@ -51,7 +52,6 @@ from flamenco_p2p.rules.queue.forecast import Queue, Remaining, end_with
 from flamenco_p2p.rules.queue.sample_search import Finding, Shot, Timing, middle_frame, search
 from flamenco_p2p.store.reads.deadlines import DeadlineReads
 from flamenco_p2p.system import drives
-from flamenco_p2p.system.own_folders import Contents, delete_paths, is_link
 
 _LONGEST_PAUSE_MS: Final = 60_000
 # An offer stays unchanged for up to this long, so that people can consider it.

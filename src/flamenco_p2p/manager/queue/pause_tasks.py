@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import msgspec
 
+from flamenco_p2p.common.notices import Notice, causes, said
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.events import JobChanged, TasksReady
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.job_decisions import FailJob, SetDesiredState, SetPriority, SetTaskOutcome
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import FIRST_EPOCH, Job, Task
-from flamenco_p2p.farm.notices import Notice, causes, said
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskState
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.rules.jobs.approval import PAUSE, holds_later_tasks

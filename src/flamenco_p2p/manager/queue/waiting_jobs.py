@@ -9,13 +9,13 @@ from functools import lru_cache
 from msgspec import structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.job_reports import Code, JobSummary, Reason
 from flamenco_p2p.farm.job_views import NamedJob
 from flamenco_p2p.farm.jobs import Job, JobDependency
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES

@@ -11,8 +11,8 @@ from functools import partial
 from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, Unknown
 from flamenco_p2p.farm.devices import CPU_ALLOWED
-from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.jobs import Assignment, BatchTask, Tally

@@ -9,15 +9,15 @@ from dataclasses import dataclass, field
 from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict
+from flamenco_p2p.common.notices import Notice, causes
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AddDeviceNeed, FailTask, HandBackTasks
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.levels import DEVICE_NEEDS, FAIR_FAILURES
-from flamenco_p2p.farm.notices import Notice, causes
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.manager.context import ManagerPart, find_task
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.workers.availability import CapableWorkers

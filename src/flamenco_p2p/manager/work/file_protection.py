@@ -15,13 +15,14 @@ from typing import Final
 import msgspec
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.notices import Notice, remarks
+from flamenco_p2p.common.results.careful_writers import is_careful_worker
 from flamenco_p2p.config import os_name
-from flamenco_p2p.farm.errors import single_error
+from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.farm.events import JobChanged, TaskLeaseChanged
 from flamenco_p2p.farm.files import ReturnCause
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment
-from flamenco_p2p.farm.notices import Notice, remarks
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.files.protection import NotProtected, States, claim_changed, protect, states_of
 from flamenco_p2p.manager.context import ManagerPart
@@ -35,7 +36,6 @@ from flamenco_p2p.rules.jobs.worker_commands import (
     commands_for_worker,
     makes_video,
 )
-from flamenco_p2p.rules.workers.careful_writers import is_careful_worker
 from flamenco_p2p.system.background import FailureLog, background
 from flamenco_p2p.system.drives import NotAnswering
 from flamenco_p2p.wire.tasks import TaskUpdate

@@ -16,7 +16,7 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.events import JobRemoved, ThumbnailsCopied
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import JudgeFrames

@@ -9,8 +9,8 @@ import asyncio
 from contextlib import suppress
 from dataclasses import dataclass, field
 
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.decisions import Applied, SetWorkerStatus
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import AttemptId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.statuses import WorkerStatus

@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 import msgspec
 from msgspec import UNSET, structs
 
+from flamenco_p2p.common.errors import Conflict, Unknown
 from flamenco_p2p.farm.devices import CPU_ALLOWED, DeviceNeed
-from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.job_decisions import AddDeviceNeed
 from flamenco_p2p.farm.jobs import Job, Task

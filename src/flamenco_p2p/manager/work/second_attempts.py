@@ -19,14 +19,14 @@ import msgspec
 from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.notices import Notice, causes, remarks, said
 from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskChanged
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import UseSecondAttempt
 from flamenco_p2p.farm.jobs import Assignment, Job, Overrides, Task
 from flamenco_p2p.farm.levels import SECOND_ATTEMPTS
-from flamenco_p2p.farm.notices import Notice, causes, remarks, said
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.farm.verdicts import Choice
 from flamenco_p2p.farm.workers import Worker

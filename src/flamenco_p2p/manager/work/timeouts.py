@@ -10,11 +10,11 @@ from dataclasses import dataclass
 
 from msgspec import UNSET, structs
 
+from flamenco_p2p.common.errors import FarmError, Unknown
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm.cluster import Contact
-from flamenco_p2p.farm.errors import FarmError, Unknown
 from flamenco_p2p.farm.ids import format_id, format_task_id
 from flamenco_p2p.farm.job_decisions import HandBackTasks
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.work.claims import Claim

@@ -17,16 +17,16 @@ from typing import NamedTuple
 from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict
+from flamenco_p2p.common.notices import Notice, remarks
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.events import TaskChanged, TaskLeaseChanged
 from flamenco_p2p.farm.files import OutputFile, ReturnCause, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId, parse_id
 from flamenco_p2p.farm.jobs import Task
 from flamenco_p2p.farm.levels import BATCHES, DEVICE_NEEDS, TASK_TIMES
-from flamenco_p2p.farm.notices import Notice, remarks
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.files.artifacts.task_logs import attempt_marker
 from flamenco_p2p.manager.context import ManagerPart, find_task

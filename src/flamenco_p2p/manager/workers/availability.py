@@ -13,19 +13,19 @@ from typing import Final, NamedTuple
 from msgspec import structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.text import join_names
+from flamenco_p2p.common.units import describe_duration
 from flamenco_p2p.farm import events
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import Availability, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.rules.jobs.retry_policy import NO_STREAK, LosingStreak, losing_streak
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, can_work_on
-from flamenco_p2p.rules.units import describe_duration
 from flamenco_p2p.rules.workers.machine_use import is_own_job, submitter_name
 from flamenco_p2p.store.reads.files import Holders
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Final
 
+from flamenco_p2p.common.errors import Unknown
 from flamenco_p2p.farm import decisions as d
-from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import TagId, WorkerId
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule, Worker

@@ -11,13 +11,13 @@ from contextlib import suppress
 import msgspec
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, Unknown
+from flamenco_p2p.common.text import list_some
 from flamenco_p2p.farm import decisions
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.ids import NodeId, RequestId, WorkerId, format_id
 from flamenco_p2p.farm.power import PLAN_PREFIX, PowerPlan
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.text import list_some
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.rules.cluster.members import replaced_machines

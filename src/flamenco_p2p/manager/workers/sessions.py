@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, NotAllowed, Outdated, Unfitting, Unknown
+from flamenco_p2p.common.notices import Notice, causes
 from flamenco_p2p.farm import decisions
-from flamenco_p2p.farm.errors import Conflict, NotAllowed, Outdated, Unfitting, Unknown
 from flamenco_p2p.farm.ids import RequestId, TagId, WorkerId, parse_id
-from flamenco_p2p.farm.notices import Notice, causes
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule, StatusRequest, Tag, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart

@@ -18,9 +18,9 @@ from typing import Final
 from msgspec import structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.decisions import ChangeSettings, RequestWorkerStatus
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import NodeId, WorkerId
 from flamenco_p2p.farm.job_reports import InactivePeriod
 from flamenco_p2p.farm.jobs import Job

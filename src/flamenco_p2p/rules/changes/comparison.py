@@ -9,9 +9,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Final, NamedTuple
 
-from flamenco_p2p.farm.notices import Notice
-from flamenco_p2p.farm.notices import changes as codes
-from flamenco_p2p.farm.text import join_names
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.notices import changes as codes
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.rules.changes import inventories
 from flamenco_p2p.rules.changes.curves import ALWAYS, Span, constant, differing_spans
 from flamenco_p2p.rules.changes.inventories import Block, Curve, Inventory

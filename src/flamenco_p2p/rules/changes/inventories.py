@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from flamenco_p2p.farm.notices import Notice
+from flamenco_p2p.common.notices import Notice
 
 FORMAT: Final = 6  # Raise this number whenever a change gives the same .blend another inventory.
 # The comparison of .blend files has been checked against the data fields of this range of Blender

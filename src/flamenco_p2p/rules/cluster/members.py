@@ -13,9 +13,9 @@ from typing import Final
 
 from msgspec import Struct
 
+from flamenco_p2p.common.units import describe_duration
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.rules.units import describe_duration
 
 DIRECT_LINK: Final = "direct"
 MIN_FREE_BYTES: Final = 1024**3

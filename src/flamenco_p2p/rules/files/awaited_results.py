@@ -15,7 +15,7 @@ from urllib.parse import parse_qsl
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.files import Blob, OutputFile
 from flamenco_p2p.farm.ids import JobId, parse_id
 from flamenco_p2p.rules.files.transfer_mode import (

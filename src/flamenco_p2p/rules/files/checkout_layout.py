@@ -17,7 +17,7 @@ import unicodedata
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
-from flamenco_p2p.in_blender.formats.prefixes import shared_length
+from flamenco_p2p.common.formats.prefixes import shared_length
 from flamenco_p2p.rules.files.file_names import (
     LONG_PATHS_FOLDER,
     RESERVED_NAMES,

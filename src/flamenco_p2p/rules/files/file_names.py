@@ -15,10 +15,10 @@ import re
 import unicodedata
 from typing import Final, NamedTuple
 
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.text import truncate
-from flamenco_p2p.in_blender.formats.prefixes import shared_length
-from flamenco_p2p.in_blender.formats.windows_names import DEVICE, escaped, with_stand_ins
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.formats.prefixes import shared_length
+from flamenco_p2p.common.formats.windows_names import DEVICE, escaped, with_stand_ins
+from flamenco_p2p.common.text import truncate
 
 # This limits the characters of a path in a checkout. Version 0.2.0 submits paths of this length.
 MAX_PATH_LENGTH: Final = 160

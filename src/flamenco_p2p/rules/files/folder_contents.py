@@ -9,12 +9,12 @@ from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from enum import Enum, auto
 from typing import Final, NamedTuple
 
+from flamenco_p2p.common.notices import Notice, Value
+from flamenco_p2p.common.notices import folders as codes
+from flamenco_p2p.common.text import count_noun, join_names
 from flamenco_p2p.farm.folders import FolderContents, FolderPart, FolderVideo, SetAsideRetouch
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.job_views import Action, ActionKind, JobNotice, NamedJob, Severity, Topic
-from flamenco_p2p.farm.notices import Notice, Value
-from flamenco_p2p.farm.notices import folders as codes
-from flamenco_p2p.farm.text import count_noun, join_names
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames
 from flamenco_p2p.rules.jobs.job_views import shown
 

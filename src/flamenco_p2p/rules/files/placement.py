@@ -12,13 +12,13 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.cluster import Contact, NodeView, Unplugging
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.files import FETCH_REMEDY
 from flamenco_p2p.farm.ids import JobId, NodeId, TagId, format_id, short_id
 from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import Availability, Takes, Worker
 from flamenco_p2p.rules.jobs.blender_needs import any_fits, platform_fits
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE

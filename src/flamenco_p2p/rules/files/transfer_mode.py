@@ -14,10 +14,10 @@ from collections.abc import Collection, Iterable, Mapping
 from itertools import combinations
 from typing import Any, Final, Literal, NamedTuple
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.formats.windows_names import MAX_PATH, escaped, with_stand_ins
+from flamenco_p2p.common.notices import Notice, errors
 from flamenco_p2p.farm.files import FolderView
-from flamenco_p2p.farm.notices import Notice, errors
-from flamenco_p2p.in_blender.formats.windows_names import MAX_PATH, escaped, with_stand_ins
 from flamenco_p2p.rules.files.file_names import InvalidPath, validate_file_path
 
 CHECKOUT_REFERENCE: Final = "{checkout}"

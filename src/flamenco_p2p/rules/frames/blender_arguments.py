@@ -14,10 +14,10 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p.in_blender.formats.image_names import IMAGE_EXTENSION
-from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
+from flamenco_p2p.common.formats.image_names import IMAGE_EXTENSION
+from flamenco_p2p.common.frames.frame_grammar import MAX_FRAMES
+from flamenco_p2p.common.frames.output_files import DEFAULT_FRAME_DIGITS, frame_path
 from flamenco_p2p.rules.frames.frame_ranges import InvalidFrames, format_frames, parse_frames
-from flamenco_p2p.rules.frames.output_files import DEFAULT_FRAME_DIGITS, frame_path
 
 _MAX_PLAIN_DIGITS: Final = 10  # Shorter frame numbers are always valid, and need no parser.
 _OPTIONS: Final = {

@@ -1,6 +1,6 @@
 """Choose which reusable frames a new version renders anyway as a check, and word a failed check.
 
-`in_blender/check/budget` limits their number. Holds are checked by the same rule inside Blender.
+`common/check/budget` limits their number. Holds are checked by the same rule inside Blender.
 """
 
 from __future__ import annotations
@@ -9,6 +9,11 @@ from collections.abc import Collection, Sequence, Set
 from itertools import groupby, pairwise
 from typing import Final, NamedTuple
 
+from flamenco_p2p.common.check import budget
+from flamenco_p2p.common.frames.keys import spread_order
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.notices.remarks import KEPT_DIFFERS
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.checks import (
     LONGEST_EDIT,
     MOST_CHECKED_FRAMES,
@@ -16,11 +21,6 @@ from flamenco_p2p.farm.checks import (
     CheckedFrame,
     CheckPlan,
 )
-from flamenco_p2p.farm.notices import Notice
-from flamenco_p2p.farm.notices.remarks import KEPT_DIFFERS
-from flamenco_p2p.farm.text import join_names
-from flamenco_p2p.in_blender.check import budget
-from flamenco_p2p.rules.frames.keys import spread_order
 
 # Miniatures are small, quick renders that check reused frames. The job waits for them, so their
 # time is capped; the rest of the time for checks goes to frames in full size.

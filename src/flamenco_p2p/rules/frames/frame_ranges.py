@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.text import truncate
-from flamenco_p2p.rules.frames import frame_grammar as grammar
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.frames import frame_grammar as grammar
+from flamenco_p2p.common.text import truncate
 
 _HOW_TO_WRITE: Final = 'Write frames like "1-10, 20, 25..30", or "1-10x3" for every third one.'
 

@@ -14,10 +14,10 @@ from typing import Final
 
 import msgspec
 
+from flamenco_p2p.common.frames.frame_grammar import read_ranges
 from flamenco_p2p.farm.holds import HoldFinding, HoldOrder, HoldReport, HoldSummary, Spans
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.rules.frames.frame_grammar import read_ranges
 from flamenco_p2p.rules.plan.runs import Position
 
 # Only these job types render the frames of a scene.

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from enum import IntEnum, auto
 from typing import Final, NamedTuple
 
-from flamenco_p2p.in_blender.protocol.frame_inputs import ORDER, STEP, InputLine
+from flamenco_p2p.common.protocol.frame_inputs import ORDER, STEP, InputLine
 
 _Place = tuple[str, ...]
 # The values of one data-block, keyed by the property's path and the moment or view layer in which

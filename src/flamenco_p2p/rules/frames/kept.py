@@ -10,21 +10,21 @@ from typing import Any, Final
 
 from msgspec import structs
 
+from flamenco_p2p.common.formats.image_names import is_image
+from flamenco_p2p.common.formats.prefixes import shared_length
+from flamenco_p2p.common.formats.windows_names import without_stand_ins
+from flamenco_p2p.common.frames.output_files import format_of_frames, output_files
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.notices import jobs as codes
+from flamenco_p2p.common.text import count_noun, join_names, truncate
 from flamenco_p2p.farm.jobs import FIRST_EPOCH, BlenderNeed, ChosenBlender, Job
 from flamenco_p2p.farm.kept import KeptFrames, Origin
-from flamenco_p2p.farm.notices import Notice
-from flamenco_p2p.farm.notices import jobs as codes
-from flamenco_p2p.farm.text import count_noun, join_names, truncate
 from flamenco_p2p.farm.workers import Worker
-from flamenco_p2p.in_blender.formats.image_names import is_image
-from flamenco_p2p.in_blender.formats.prefixes import shared_length
-from flamenco_p2p.in_blender.formats.windows_names import without_stand_ins
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUT_ROOT_SETTING,
     with_forward_slashes,
 )
-from flamenco_p2p.rules.frames.output_files import format_of_frames, output_files
 from flamenco_p2p.rules.jobs.blender_needs import version_fits
 
 # This folder of a job's checkout has the earlier pictures with which new renders are compared.

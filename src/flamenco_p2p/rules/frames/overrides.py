@@ -15,7 +15,7 @@ from typing import Any, Final
 
 import msgspec
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.jobs import Overrides, OverrideValue
 
 MAX_OVERRIDES: Final = 100

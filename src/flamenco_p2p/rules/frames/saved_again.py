@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from flamenco_p2p.common.notices import Notice, remarks
+from flamenco_p2p.common.protocol.shared_files import was_saved_again
+from flamenco_p2p.common.text import join_names, truncate
 from flamenco_p2p.farm.completion import OpenedFile
-from flamenco_p2p.farm.notices import Notice, remarks
-from flamenco_p2p.farm.text import join_names, truncate
-from flamenco_p2p.in_blender.protocol.shared_files import was_saved_again
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 
 # Only these job types render their frames from the submitted file itself.

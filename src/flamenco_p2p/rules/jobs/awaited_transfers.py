@@ -6,13 +6,13 @@ from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace
 
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.notices import jobs as codes
+from flamenco_p2p.common.text import count_noun, join_names
 from flamenco_p2p.farm.files import FETCH_REMEDY
 from flamenco_p2p.farm.ids import JobId, format_id, short_id
 from flamenco_p2p.farm.job_reports import JobState, JobSummary
-from flamenco_p2p.farm.notices import Notice
-from flamenco_p2p.farm.notices import jobs as codes
 from flamenco_p2p.farm.stalls import LateResults, StalledMachine
-from flamenco_p2p.farm.text import count_noun, join_names
 
 
 def stalled_machines_notice(machines: Sequence[StalledMachine]) -> Notice:

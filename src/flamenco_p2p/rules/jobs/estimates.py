@@ -20,11 +20,11 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
+from flamenco_p2p.common.notices import Notice, errors
+from flamenco_p2p.common.units import describe_duration
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import JobEstimate, MachineTime, RenderingReport, TimeUse
 from flamenco_p2p.farm.jobs import Job, Tally
-from flamenco_p2p.farm.notices import Notice, errors
-from flamenco_p2p.rules.units import describe_duration
 
 _MIN_SHARE: Final = 100
 """One in this many tasks must be finished for an estimate, as first frames are often quickest."""

@@ -12,11 +12,11 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from flamenco_p2p.common.errors import Conflict, Refused
+from flamenco_p2p.common.notices.remarks import NO_FINAL_VIDEO
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.notices.remarks import NO_FINAL_VIDEO
 from flamenco_p2p.farm.statuses import JobStatus, TaskState
 from flamenco_p2p.farm.tasks import PackedTask, TaskRole
 from flamenco_p2p.farm.workers import Worker

@@ -10,13 +10,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from flamenco_p2p.common.jobs.plain_views import state_rank, states_text
 from flamenco_p2p.farm.ids import parse_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import Job, JobSpec
 from flamenco_p2p.farm.journal import JournalEntry, Requester
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
 from flamenco_p2p.rules.jobs.job_summary import job_state
-from flamenco_p2p.rules.jobs.plain_views import state_rank, states_text
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, JOB_ACTIONS, SCHEDULABLE, JobAction
 
 ARRIVAL_MS: Final = 10 * 60_000

@@ -6,14 +6,14 @@ import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
+from flamenco_p2p.common.notices import Notice, causes
+from flamenco_p2p.common.notices.warnings import PROCESSOR_DENOISES
+from flamenco_p2p.common.text import end_sentence
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import JobGroup, JobState, JobSummary
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.notices import Notice, causes
-from flamenco_p2p.farm.notices.warnings import PROCESSOR_DENOISES
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.errors import needs_new_file, remedy_for
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.jobs.progress import is_in_test, job_progress

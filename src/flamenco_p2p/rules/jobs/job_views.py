@@ -8,6 +8,12 @@ from typing import Any, Final
 from msgspec import Struct, json
 from msgspec.structs import replace
 
+from flamenco_p2p.common.jobs.plain_views import ALMOST_FULL, KINDS, progress_text
+from flamenco_p2p.common.notices import Notice, said, words
+from flamenco_p2p.common.notices import jobs as codes
+from flamenco_p2p.common.notices.errors import SCRIPT, SCRIPT_TO_RUN
+from flamenco_p2p.common.notices.warnings import PROCESSOR_DENOISES
+from flamenco_p2p.common.text import count_noun, end_sentence
 from flamenco_p2p.farm.holds import HoldSummary
 from flamenco_p2p.farm.ids import WorkerId, format_id
 from flamenco_p2p.farm.job_reports import (
@@ -34,13 +40,8 @@ from flamenco_p2p.farm.job_views import (
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.kept import KeptFrames
 from flamenco_p2p.farm.kept_scenes import SceneReport
-from flamenco_p2p.farm.notices import Notice, said, words
-from flamenco_p2p.farm.notices import jobs as codes
-from flamenco_p2p.farm.notices.errors import SCRIPT, SCRIPT_TO_RUN
-from flamenco_p2p.farm.notices.warnings import PROCESSOR_DENOISES
 from flamenco_p2p.farm.stalls import AwaitedTransfers
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import count_noun, end_sentence
 from flamenco_p2p.rules.errors import ADDON_ERRORS, cause_in, needs_new_file, remedy_for, unrepeated
 from flamenco_p2p.rules.frames.kept import kept_notice
 from flamenco_p2p.rules.frames.raw_passes import count_rendered_instead
@@ -51,7 +52,6 @@ from flamenco_p2p.rules.jobs.awaited_transfers import (
 )
 from flamenco_p2p.rules.jobs.final_video import JobVideos, is_last_task, is_made, is_offered
 from flamenco_p2p.rules.jobs.job_summary import stop_text
-from flamenco_p2p.rules.jobs.plain_views import ALMOST_FULL, KINDS, progress_text
 from flamenco_p2p.rules.jobs.repairs import first_sentence
 from flamenco_p2p.rules.jobs.speed_ups import (
     GPU_DENOISING,

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final, NamedTuple
 
+from flamenco_p2p.common.notices import Notice, causes
 from flamenco_p2p.farm import levels
 from flamenco_p2p.farm.ids import AttemptId, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask, HandBackTasks, ProlongAttempt
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
-from flamenco_p2p.farm.notices import Notice, causes
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES

@@ -8,13 +8,13 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from flamenco_p2p.common.frames.output_files import frame_extension, frame_path, overwritten_files
+from flamenco_p2p.common.results.careful_writers import is_careful_version
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.rules.files.transfer_mode import is_inside, with_forward_slashes
 from flamenco_p2p.rules.frames.blender_arguments import RenderCommand, render_commands
-from flamenco_p2p.rules.frames.output_files import frame_extension, frame_path, overwritten_files
 from flamenco_p2p.rules.jobs.worker_commands import IS_FINAL_PARAMETER, VIDEO_COMMAND
-from flamenco_p2p.rules.workers.careful_writers import is_careful_version
 
 _SKIPS_FRAMES: Final = re.compile(r"\.use_overwrite( *= *[\w.]+)*? *= *False\b")
 

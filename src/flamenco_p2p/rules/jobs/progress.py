@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 from msgspec import json
 
+from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.jobs import FIRST_EPOCH, Job
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.rules.jobs.status import SCHEDULABLE
 
 

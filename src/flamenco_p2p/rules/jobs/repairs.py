@@ -13,10 +13,10 @@ from typing import Final, NamedTuple
 
 from msgspec import UNSET, structs
 
+from flamenco_p2p.common.notices import Notice, errors, warnings
 from flamenco_p2p.farm.devices import DENOISER, OPTIX_DENOISER, DeviceNeed, Drawing
 from flamenco_p2p.farm.job_reports import Repair, RepairKind
 from flamenco_p2p.farm.jobs import Job, Overrides
-from flamenco_p2p.farm.notices import Notice, errors, warnings
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.rules.errors import MEMORY_ERRORS, needs_new_file

@@ -18,11 +18,11 @@ from typing import Final, NamedTuple
 
 from msgspec import structs
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.frames.frame_grammar import FrameRange, merge_ranges
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, MAX_TASK_NUMBER
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.tasks import PackedTask
-from flamenco_p2p.rules.frames.frame_grammar import FrameRange, merge_ranges
 from flamenco_p2p.rules.graphs import reachable
 
 MAX_TASKS_PER_PAGE: Final = 500

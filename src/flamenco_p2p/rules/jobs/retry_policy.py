@@ -19,9 +19,9 @@ from typing import Final
 
 from msgspec import Struct
 
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.text import end_sentence
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
-from flamenco_p2p.farm.notices import Notice
-from flamenco_p2p.farm.text import end_sentence
 from flamenco_p2p.rules.errors import concerns_whole_scene, needs_new_file, signature
 
 _TRIES_WITH_THE_SAME_FILE: Final = 2

@@ -8,6 +8,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from flamenco_p2p.common.jobs.plain_views import state_rank, states_text
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.notices import jobs as codes
+from flamenco_p2p.common.text import count_noun, join_names
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.job_reports import JobState, JobSummary
 from flamenco_p2p.farm.job_views import (
@@ -21,12 +25,8 @@ from flamenco_p2p.farm.job_views import (
     Topic,
 )
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.notices import Notice
-from flamenco_p2p.farm.notices import jobs as codes
-from flamenco_p2p.farm.text import count_noun, join_names
 from flamenco_p2p.rules.jobs.job_sets import expected_until_ms
 from flamenco_p2p.rules.jobs.job_views import JobFacts, counted_view, job_view, next_action, shown
-from flamenco_p2p.rules.jobs.plain_views import state_rank, states_text
 
 # These actions go to the set itself, so they also affect jobs that arrive later.
 _FOR_WHOLE_SET: Final = (ActionKind.APPROVE, ActionKind.RESUME)

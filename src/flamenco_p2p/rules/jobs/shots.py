@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 import msgspec
 
+from flamenco_p2p.common.frames.keys import is_later_save, shot_name
 from flamenco_p2p.farm.jobs import Job, JobSpec, ShotVersion
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING, with_forward_slashes
-from flamenco_p2p.rules.frames.keys import is_later_save, shot_name
 
 
 class ShotFile(NamedTuple):

@@ -13,16 +13,16 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from flamenco_p2p.farm.job_reports import JobState, JobSummary, Preparation, SpeedUp
-from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.notices import warnings
-from flamenco_p2p.rules.frames.overrides import describe_overrides
-from flamenco_p2p.rules.jobs.job_summary import job_state
-from flamenco_p2p.rules.jobs.scene_warnings import (
+from flamenco_p2p.common.jobs.scene_warnings import (
     GPU_DENOISING_KIND,
     GPU_DENOISING_OVERRIDE,
     is_solved,
 )
+from flamenco_p2p.common.notices import warnings
+from flamenco_p2p.farm.job_reports import JobState, JobSummary, Preparation, SpeedUp
+from flamenco_p2p.farm.jobs import Job
+from flamenco_p2p.rules.frames.overrides import describe_overrides
+from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.rules.jobs.scheduling import is_schedulable
 
 

@@ -29,8 +29,9 @@ from collections.abc import Collection, Iterable
 from enum import Enum, auto
 from typing import Final
 
+from flamenco_p2p.common.errors import Refused, Unfitting
+from flamenco_p2p.common.text import is_or_has
 from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.errors import Refused, Unfitting
 from flamenco_p2p.farm.jobs import Job, Tally
 from flamenco_p2p.farm.statuses import (
     DesiredState,
@@ -40,7 +41,6 @@ from flamenco_p2p.farm.statuses import (
     TaskStatus,
     WorkerStatus,
 )
-from flamenco_p2p.farm.text import is_or_has
 from flamenco_p2p.farm.workers import Worker
 
 FAILED_PERCENT = 10

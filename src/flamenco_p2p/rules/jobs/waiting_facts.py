@@ -7,12 +7,12 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.ids import JobId, TagId, WorkerId
 from flamenco_p2p.farm.job_reports import Reason
 from flamenco_p2p.farm.jobs import Task
 from flamenco_p2p.farm.stalls import StalledMachine
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import MachinePresence, Worker
 from flamenco_p2p.rules.workers.presence import presence_of
 

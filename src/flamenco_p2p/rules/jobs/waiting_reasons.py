@@ -12,14 +12,15 @@ from typing import Final
 
 from msgspec import structs
 
+from flamenco_p2p.common.jobs.plain_views import progress_text
+from flamenco_p2p.common.notices import words
+from flamenco_p2p.common.text import count_noun, end_sentence, join_names
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import Code, JobState, Reason, WorkerCode, WorkerEligibility
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.notices import words
 from flamenco_p2p.farm.stalls import StalledMachine
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
-from flamenco_p2p.farm.text import count_noun, end_sentence, join_names
 from flamenco_p2p.farm.workers import MachineState, Worker
 from flamenco_p2p.rules.jobs.awaited_transfers import stalled_machines_notice
 from flamenco_p2p.rules.jobs.job_summary import (
@@ -28,7 +29,6 @@ from flamenco_p2p.rules.jobs.job_summary import (
     stop_text,
     was_stopped,
 )
-from flamenco_p2p.rules.jobs.plain_views import progress_text
 from flamenco_p2p.rules.jobs.progress import small_test_percentage
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.rules.jobs.waiting_facts import FarmContext, JobWork, TaskFacts

@@ -19,7 +19,7 @@ from typing import Any, Final
 
 import msgspec
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.jobs import Overrides, OverrideValue
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.rules.frames.blender_arguments import render_commands_of_task

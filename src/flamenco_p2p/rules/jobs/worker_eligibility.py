@@ -10,11 +10,11 @@ from typing import Final
 
 from msgspec import UNSET
 
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.devices import OPTIX_DENOISER, Drawing, feature_names
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import Code, Reason, WorkerCode, WorkerEligibility
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.farm.workers import MachineState, Worker
 from flamenco_p2p.rules.jobs.blender_needs import lacking_features, memory_fits, version_fits
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, obstacle

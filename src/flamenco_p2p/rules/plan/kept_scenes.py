@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.notices.jobs import KEPT_SCENE
+from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.farm.holds import HoldFinding
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.kept_scenes import SceneOrder, SceneReport
-from flamenco_p2p.farm.notices import Notice
-from flamenco_p2p.farm.notices.jobs import KEPT_SCENE
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.rules.frames.holds import JOB_TYPES, first_epoch
 
 

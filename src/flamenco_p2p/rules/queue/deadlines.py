@@ -15,20 +15,20 @@ from zlib import crc32
 
 from msgspec import json, structs
 
+from flamenco_p2p.common.text import count_noun
+from flamenco_p2p.common.units import describe_duration
 from flamenco_p2p.farm.deadlines import PROBE_TASKS, Deadline, DeadlineOutlook, DeadlineState
 from flamenco_p2p.farm.files import RANGES_FOLDER
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import JobEstimate, JobSummary
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.rules.frames.holds import JOB_TYPES
 from flamenco_p2p.rules.frames.overrides import overridden_samples
 from flamenco_p2p.rules.jobs.approval import is_in_review
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
 from flamenco_p2p.rules.queue.waiting import time_text
-from flamenco_p2p.rules.units import describe_duration
 
 # A job with fewer tasks keeps its samples, as it is nearly done by the time it is measured.
 _FEWEST_TASKS: Final = 5

@@ -11,12 +11,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Final, NamedTuple
 
+from flamenco_p2p.common.text import DAY_NAMES, count_noun, join_names
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_reports import Code, Reason
 from flamenco_p2p.farm.jobs import Conditions, ConditionsChange, JobDependency
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.text import DAY_NAMES, count_noun, join_names
 
 _CONTINUE: Final = "let this job continue anyway"
 _STANDSTILLS: Final = {

@@ -14,7 +14,8 @@ from typing import Any, Final, TypeVar
 import msgspec
 from msgspec import Struct, structs
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.units import format_duration
 from flamenco_p2p.rules.jobs.retry_policy import FailureThresholds
 from flamenco_p2p.rules.settings.validation import (
     InvalidSetting,
@@ -30,7 +31,6 @@ from flamenco_p2p.rules.settings.variables import (
     parse_variable,
     render_variable,
 )
-from flamenco_p2p.rules.units import format_duration
 
 VARIABLES_PREFIX: Final = "variables."
 MQTT_BROKER: Final = "mqtt.client.broker"

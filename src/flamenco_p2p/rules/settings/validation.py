@@ -10,11 +10,11 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.farm.text import truncate
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.text import truncate
+from flamenco_p2p.common.units import format_duration, parse_duration
 from flamenco_p2p.rules import notifications
 from flamenco_p2p.rules.queue.shares import check_amounts
-from flamenco_p2p.rules.units import format_duration, parse_duration
 
 MAX_TEXT_LENGTH: Final = 4096
 MAX_COUNT: Final = 1_000_000

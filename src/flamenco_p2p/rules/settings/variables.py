@@ -18,7 +18,7 @@ from typing import Final, Literal, NamedTuple
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.rules.settings.validation import InvalidSetting, check_text
 
 AUDIENCES: Final = ("workers", "users")

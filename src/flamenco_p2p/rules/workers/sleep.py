@@ -17,11 +17,11 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.text import DAY_NAMES
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.power import WhenDone
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.text import DAY_NAMES
 from flamenco_p2p.farm.workers import SleepSchedule, Worker
 
 DAY_MINUTES: Final = 24 * 60

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 
 from msgspec import UNSET, structs
 
+from flamenco_p2p.common.errors import Conflict, ProgramTooOld, Refused, Unfitting, Unknown
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import events
-from flamenco_p2p.farm.errors import Conflict, ProgramTooOld, Refused, Unfitting, Unknown
 from flamenco_p2p.farm.hooks import PROGRESS_PREFIX
 from flamenco_p2p.farm.ids import TagId
 from flamenco_p2p.farm.levels import DEVICE_NEEDS

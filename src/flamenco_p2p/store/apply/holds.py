@@ -7,8 +7,8 @@ no job is ever completed with one.
 
 from __future__ import annotations
 
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.holds import HoldFinding
 from flamenco_p2p.farm.levels import KEPT_SCENES
 from flamenco_p2p.rules.frames.holds import first_epoch

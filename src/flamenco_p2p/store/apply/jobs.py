@@ -7,11 +7,11 @@ from collections.abc import Iterable
 
 from msgspec import structs
 
+from flamenco_p2p.common.errors import Conflict, Unfitting
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm import stamps
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
-from flamenco_p2p.farm.errors import Conflict, Unfitting
 from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import JobId, TaskKey

@@ -6,13 +6,13 @@ The attempt of a kept frame has no worker, and takes no time. If a check finds a
 
 from __future__ import annotations
 
+from flamenco_p2p.common.errors import Conflict
+from flamenco_p2p.common.notices.remarks import FAILED_CHECKS
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.completion import Completion
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import AttemptId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import FIRST_EPOCH
-from flamenco_p2p.farm.notices.remarks import FAILED_CHECKS
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.store.apply import tasks
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork

@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import Final
 
+from flamenco_p2p.common.errors import Conflict, Refused
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import events
-from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.files import JOB_INPUTS, ReplicaState
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import TaskState

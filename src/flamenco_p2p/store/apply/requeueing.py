@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, TaskKey
 from flamenco_p2p.farm.levels import (
     LATEST_REQUESTS,

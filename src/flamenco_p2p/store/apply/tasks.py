@@ -10,10 +10,11 @@ from itertools import compress
 
 from msgspec import UNSET, UnsetType, structs
 
+from flamenco_p2p.common.errors import Conflict, Refused
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm import stamps
 from flamenco_p2p.farm.devices import CPU_ALLOWED
-from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, OutputFile, ReplicaState, TaskResult
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, AttemptId, JobId, NodeId, TaskKey, WorkerId
@@ -36,7 +37,6 @@ from flamenco_p2p.farm.levels import (
     VERDICTS,
     VIDEO_INPUTS,
 )
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState, WorkerStatus
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.farm.verdicts import join_verdicts

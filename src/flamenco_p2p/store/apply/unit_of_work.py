@@ -12,10 +12,11 @@ from typing import Literal
 
 from msgspec import UNSET, UnsetType
 
+from flamenco_p2p.common.errors import Unknown
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm import events, stamps
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.decisions import Envelope
-from flamenco_p2p.farm.errors import Unknown
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import (
     Overrides,
@@ -25,7 +26,6 @@ from flamenco_p2p.farm.levels import (
     LAST_WRITE_WINS,
     OUTDATED_RESULTS,
 )
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.statuses import (
     AttemptOutcome,
     JobStatus,

@@ -18,10 +18,10 @@ from nacl.exceptions import CryptoError
 from nacl.secret import SecretBox
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.results.places import Place, read_place, write_place
+from flamenco_p2p.common.results.writer import Version
 from flamenco_p2p.farm.files import Blob, OutputFile, Retouches
 from flamenco_p2p.farm.ids import JobId
-from flamenco_p2p.in_blender.results.places import Place, read_place, write_place
-from flamenco_p2p.in_blender.results.writer import Version
 from flamenco_p2p.store import database
 from flamenco_p2p.store.local.local_database import LocalDatabase
 from flamenco_p2p.system import drives

@@ -18,7 +18,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.events import TaskLeaseChanged
 from flamenco_p2p.farm.ids import (
     FINAL_VIDEO_TASK,

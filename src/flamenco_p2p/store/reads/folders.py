@@ -8,10 +8,10 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
+from flamenco_p2p.common.formats.image_names import is_image
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK, MAX_TASK_NUMBER, AttemptId, JobId
 from flamenco_p2p.farm.tasks import TaskRole
-from flamenco_p2p.in_blender.formats.image_names import is_image
 from flamenco_p2p.rules.files.transfer_mode import OUTPUTS_REFERENCE
 from flamenco_p2p.rules.frames.blender_arguments import FrameNames, is_frame_of_video
 from flamenco_p2p.rules.frames.frame_state import FrameState, oldest_first

@@ -14,13 +14,13 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec import structs
 
+from flamenco_p2p.common.notices import Notice, causes
 from flamenco_p2p.farm import job_reports as reports
 from flamenco_p2p.farm.completion import OpenedFile, Read, TaskTimes
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
 from flamenco_p2p.farm.kept_scenes import SceneReport
 from flamenco_p2p.farm.levels import OUTDATED_RESULTS, VERDICTS, VIDEO_INPUTS
-from flamenco_p2p.farm.notices import Notice, causes
 from flamenco_p2p.farm.statuses import JobStatus, TaskState
 from flamenco_p2p.farm.verdicts import Verdict
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 
 from msgspec import Struct
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.journal import JournalEntry, Requester
 from flamenco_p2p.rules import journal as rules
 from flamenco_p2p.rules.secrets import without_quotes

@@ -15,7 +15,7 @@ from functools import cache, lru_cache
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, JobId, TagId, WorkerId, id_time_ms
 from flamenco_p2p.farm.jobs import Job, ShotVersion
 from flamenco_p2p.farm.levels import NOTES, SETS, VERSION_NUMBERS

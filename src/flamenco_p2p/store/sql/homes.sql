@@ -181,7 +181,7 @@ SELECT sha, size FROM written WHERE folder = ? AND path = ? AND size = ? AND mti
 -- name: forget_written
 DELETE FROM written WHERE folder = ? AND path = ?
 -- name: places_table
--- The writer's record of each place of a picture (`in_blender/results/places`). `folder` is the one
+-- The writer's record of each place of a picture (`common/results/places`). `folder` is the one
 -- that has the file itself.
 CREATE TABLE IF NOT EXISTS places (
     folder TEXT NOT NULL, name TEXT NOT NULL, record TEXT NOT NULL, PRIMARY KEY (folder, name)

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from blender_asset_tracer.blendfile import BlendFileBlock
 
-from flamenco_p2p.farm.notices import warnings
+from flamenco_p2p.common.notices import warnings
 from flamenco_p2p.rules.files.awaited_results import AwaitedFiles, AwaitedJob
 from flamenco_p2p.rules.files.checkout_layout import CheckoutLayout
 from flamenco_p2p.rules.files.file_names import frame_name_pattern, split_number, tile_name_pattern

@@ -21,7 +21,7 @@ from blender_asset_tracer.blendfile import BlendFile, BlendFileBlock
 from blender_asset_tracer.blendfile.dna import FieldPath, Struct
 from blender_asset_tracer.blendfile.iterators import dynamic_array
 
-from flamenco_p2p.farm.notices import warnings
+from flamenco_p2p.common.notices import warnings
 
 LINKED: Final = b"ID"  # A piece with this code refers to a data-block in another file.
 _DATA: Final = b"DATA"
@@ -308,7 +308,7 @@ class FileReference(NamedTuple):
     sure: bool = True  # If this is false, the text only counts as a path if such a file exists.
     needed: bool = True  # Without the file, pictures would be wrong.
     seen: bool = True  # If this is false, nobody would notice that the file is missing.
-    is_template: bool = False  # The path may have variables (`in_blender/formats/path_templates`).
+    is_template: bool = False  # The path may have variables (`common/formats/path_templates`).
 
 
 class SceneWarning(StrEnum):

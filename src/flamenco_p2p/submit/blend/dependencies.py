@@ -18,16 +18,16 @@ from typing import Final, NamedTuple
 
 from blender_asset_tracer.blendfile.exceptions import BlendFileError, NoDNA1Block
 
+from flamenco_p2p.common.formats.path_templates import PathTemplates
+from flamenco_p2p.common.notices import warnings
+from flamenco_p2p.common.text import join_names
+from flamenco_p2p.common.units import size_text
 from flamenco_p2p.farm.devices import FILE_FEATURES, NO_DEVICE_NEED, DeviceNeed
-from flamenco_p2p.farm.notices import warnings
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.files.blend_file import missing_content
-from flamenco_p2p.in_blender.formats.path_templates import PathTemplates
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
 from flamenco_p2p.rules.files.file_names import TILE_MARKS
 from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
-from flamenco_p2p.rules.units import size_text
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend import file_finder, paths, scene_checks
 from flamenco_p2p.submit.blend.awaited_paths import AwaitedPaths, same_frame_paths

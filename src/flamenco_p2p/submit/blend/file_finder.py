@@ -11,7 +11,7 @@ from itertools import islice, pairwise
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.farm.notices import warnings
+from flamenco_p2p.common.notices import warnings
 from flamenco_p2p.files.blend_file import placeholder_of
 from flamenco_p2p.rules.files import file_names
 from flamenco_p2p.rules.files.transfer_mode import is_inside

@@ -13,7 +13,7 @@ from typing import Any, Final
 from blender_asset_tracer.blendfile import BlendFileBlock
 from blender_asset_tracer.blendfile.dna import FieldPath
 
-from flamenco_p2p.in_blender.tables.simulation_kinds import PHYSICS_WITHOUT_BAKE, SimulationKind
+from flamenco_p2p.common.tables.simulation_kinds import PHYSICS_WITHOUT_BAKE, SimulationKind
 from flamenco_p2p.submit.blend.data_blocks import (
     Blend,
     DataBlock,

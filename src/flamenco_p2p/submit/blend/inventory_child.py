@@ -14,7 +14,7 @@ from pathlib import Path
 
 import msgspec
 
-from flamenco_p2p.farm.notices import words
+from flamenco_p2p.common.notices import words
 from flamenco_p2p.rules.changes.comparison import compare
 from flamenco_p2p.rules.changes.inventories import FORMAT, Inventory
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames

@@ -13,12 +13,12 @@ from uuid import uuid4
 
 import msgspec
 
-from flamenco_p2p.farm.errors import InternalError, Refused
+from flamenco_p2p.common.errors import InternalError, Refused
+from flamenco_p2p.common.machine.own_folders import delete_tree, make_folder
 from flamenco_p2p.rules.files.awaited_results import AwaitedJob
 from flamenco_p2p.submit.blend import scan_messages as messages
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE
-from flamenco_p2p.system.own_folders import delete_tree, make_folder
 
 # A message is one line, which is very long for a .blend with many paths to rewrite.
 MAX_LINE: Final = 64 * 1024 * 1024

@@ -19,7 +19,7 @@ from pathlib import Path
 import msgspec
 from msgspec import structs
 
-from flamenco_p2p.farm.notices import warnings
+from flamenco_p2p.common.notices import warnings
 from flamenco_p2p.rules.files.checkout_layout import (
     CheckoutLayout,
     blender_relative_path,

@@ -14,6 +14,9 @@ from blender_asset_tracer.blendfile import BlendFileBlock
 from blender_asset_tracer.blendfile.iterators import dynamic_array
 from msgspec import structs
 
+from flamenco_p2p.common.jobs.scene_warnings import SceneFacts, scene_warnings
+from flamenco_p2p.common.notices import warnings
+from flamenco_p2p.common.tables.engines import DRAWING_ENGINES, OPTIX_DENOISER_NUMBER
 from flamenco_p2p.farm.devices import (
     CYCLES,
     DENOISER,
@@ -22,10 +25,7 @@ from flamenco_p2p.farm.devices import (
     OSL,
     DeviceNeed,
 )
-from flamenco_p2p.farm.notices import warnings
-from flamenco_p2p.in_blender.tables.engines import DRAWING_ENGINES, OPTIX_DENOISER_NUMBER
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
-from flamenco_p2p.rules.jobs.scene_warnings import SceneFacts, scene_warnings
 from flamenco_p2p.submit import problems
 from flamenco_p2p.submit.blend import compositor
 from flamenco_p2p.submit.blend import render_visibility as visibility

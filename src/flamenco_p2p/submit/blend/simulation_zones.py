@@ -13,7 +13,7 @@ from typing import Final
 
 from blender_asset_tracer.blendfile import BlendFileBlock
 
-from flamenco_p2p.in_blender.tables import zone_nodes
+from flamenco_p2p.common.tables import zone_nodes
 from flamenco_p2p.submit.blend.compositor import MUTED_NODE
 from flamenco_p2p.submit.blend.data_blocks import Blend, list_items
 

@@ -6,7 +6,7 @@ import asyncio
 import logging
 
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.submit import inventories
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.job_sources import JobSources

@@ -8,12 +8,13 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from flamenco_p2p import routes
-from flamenco_p2p.farm.errors import Conflict, Refused
+from flamenco_p2p.common.errors import Conflict, Refused
+from flamenco_p2p.common.jobs.new_job import DEFAULT_JOB_TYPE
+from flamenco_p2p.common.protocol.frame_inputs import InputLine
+from flamenco_p2p.common.protocol.keys import KeySet
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.kept import KeptFrames
-from flamenco_p2p.farm.text import join_names
-from flamenco_p2p.in_blender.protocol.frame_inputs import InputLine
-from flamenco_p2p.in_blender.protocol.keys import KeySet
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames
 from flamenco_p2p.rules.frames.input_changes import changed_blocks
 from flamenco_p2p.submit import earlier_versions
@@ -22,7 +23,6 @@ from flamenco_p2p.submit.job_sources import JobSource
 from flamenco_p2p.submit.keys.key_blender import KeyBlender
 from flamenco_p2p.submit.keys.stored_keys import read_keys
 from flamenco_p2p.submit.keys.versions import files_of
-from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
 from flamenco_p2p.submit.out_of_date import Comparison
 from flamenco_p2p.wire.blender_versions import parse_need
 from flamenco_p2p.wire.frame_explanations import ChangedBlock, FrameExplanation, FrameInputs

@@ -16,24 +16,24 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.frames.output_files import format_of_frames, saves_only_passes
+from flamenco_p2p.common.machine.blender_variables import COLOUR_VARIABLES
+from flamenco_p2p.common.protocol.miniatures import MiniatureRequest
+from flamenco_p2p.common.protocol.shot_keys import KeyAnswer, KeyRequest
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.files.artist_profile import profile_of_checkout
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.in_blender.protocol.miniatures import MiniatureRequest
-from flamenco_p2p.in_blender.protocol.shot_keys import KeyAnswer, KeyRequest
 from flamenco_p2p.rules.files.transfer_mode import CHECKOUT_REFERENCE
-from flamenco_p2p.rules.frames.output_files import format_of_frames, saves_only_passes
 from flamenco_p2p.rules.frames.overrides import override_script
 from flamenco_p2p.submit.context import SubmissionContext
 from flamenco_p2p.submit.job_settings import IDLE_S, running_blender
 from flamenco_p2p.submit.job_sources import JobSource
 from flamenco_p2p.submit.keys.spare_blenders import Launch, StartedBlender
 from flamenco_p2p.submit.profile_files import brings_addons
-from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.system.process_activity import idle_timeout
 

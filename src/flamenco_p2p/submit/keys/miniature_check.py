@@ -13,11 +13,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.check import tolerance
+from flamenco_p2p.common.frames.keys import Picture
+from flamenco_p2p.common.protocol.miniatures import MiniatureRequest, read_miniature
 from flamenco_p2p.files.folders import temporary_folder
-from flamenco_p2p.in_blender.check import tolerance
-from flamenco_p2p.in_blender.protocol.miniatures import MiniatureRequest, read_miniature
 from flamenco_p2p.rules.frames.checks import miniature_order
-from flamenco_p2p.rules.frames.keys import Picture
 from flamenco_p2p.submit.keys.key_blender import KeyBlender, ShotFiles
 from flamenco_p2p.submit.keys.search import KeySearch
 

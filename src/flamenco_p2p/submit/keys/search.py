@@ -13,12 +13,12 @@ from statistics import fmean
 from typing import Final
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import single_error
+from flamenco_p2p.common.frames import keys as rules
+from flamenco_p2p.common.frames.output_files import renders_video
+from flamenco_p2p.common.protocol.keys import KeySet
+from flamenco_p2p.common.protocol.shot_keys import PixelFormat
+from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.farm.kept import FinishedFrame, Origin
-from flamenco_p2p.in_blender.protocol.keys import KeySet
-from flamenco_p2p.in_blender.protocol.shot_keys import PixelFormat
-from flamenco_p2p.rules.frames import keys as rules
-from flamenco_p2p.rules.frames.output_files import renders_video
 from flamenco_p2p.submit.keys.key_blender import KeyBlender, ShotFiles
 from flamenco_p2p.submit.keys.stored_keys import StoredKeys, read_keys, save_keys
 from flamenco_p2p.submit.keys.versions import Version, files_of

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from flamenco_p2p import clock
-from flamenco_p2p.in_blender.protocol.shot_keys import LONGEST_WAIT_S
+from flamenco_p2p.common.protocol.shot_keys import LONGEST_WAIT_S
 
 
 class Launch(NamedTuple):

@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p.in_blender.protocol.keys import KeySet
+from flamenco_p2p.common.protocol.keys import KeySet
 from flamenco_p2p.submit.job_sources import JobSources
 from flamenco_p2p.system.disk import read_json, write_quickly
 

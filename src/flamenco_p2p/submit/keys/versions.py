@@ -9,16 +9,16 @@ from typing import Any, NamedTuple
 
 from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.common.frames.keys import KEYS_SINCE
+from flamenco_p2p.common.jobs.new_job import DEFAULT_JOB_TYPE
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.kept import FinishedFrames
 from flamenco_p2p.rules.frames.kept import has_same_files
-from flamenco_p2p.rules.frames.keys import KEYS_SINCE
 from flamenco_p2p.submit import earlier_versions
 from flamenco_p2p.submit.context import awaited_ids
 from flamenco_p2p.submit.file_upload import present_version
 from flamenco_p2p.submit.job_sources import JobSource
 from flamenco_p2p.submit.keys.key_blender import ShotFiles
-from flamenco_p2p.submit.new_job import DEFAULT_JOB_TYPE
 from flamenco_p2p.submit.out_of_date import Comparison
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.submissions import SubmissionWanted

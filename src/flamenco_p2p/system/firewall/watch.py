@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.cluster import ClusterView, NodeView
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.network_obstacle import NetworkObstacle
 from flamenco_p2p.rules import network_obstacles

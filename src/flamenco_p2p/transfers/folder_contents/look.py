@@ -9,12 +9,12 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, TypeVar
 
+from flamenco_p2p.common.frames.output_files import is_video
 from flamenco_p2p.farm.folders import FolderContents, FolderVideo
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.rules.files import folder_contents as rules
-from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.worker_commands import FINAL_SUFFIX
 from flamenco_p2p.store.reads.folders import FolderReads, PlacedFile

@@ -12,14 +12,14 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final, Protocol, TypeVar
 
+from flamenco_p2p.common.results.ledger import Ledger, SharedLedger
+from flamenco_p2p.common.results.marks import has_output_mark
+from flamenco_p2p.common.results.places import Place
+from flamenco_p2p.common.results.writer import Version, backup_of, picture_of, version_of
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId, format_id, parse_id
 from flamenco_p2p.files import output_folder
 from flamenco_p2p.files.blobs.staging import blob_of
-from flamenco_p2p.in_blender.results.ledger import Ledger, SharedLedger
-from flamenco_p2p.in_blender.results.marks import has_output_mark
-from flamenco_p2p.in_blender.results.places import Place
-from flamenco_p2p.in_blender.results.writer import Version, backup_of, picture_of, version_of
 from flamenco_p2p.rules.files.file_names import delivered_path
 from flamenco_p2p.rules.files.folder_contents import FileState, SeenFile
 from flamenco_p2p.store.local.output_folders import OutputFolders

@@ -10,12 +10,12 @@ from typing import Final, NamedTuple
 from msgspec import structs
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.results.ledger import ledger_of
 from flamenco_p2p.farm.folders import FolderContents
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.files import output_folder
-from flamenco_p2p.in_blender.results.ledger import ledger_of
 from flamenco_p2p.rules.files.folder_contents import unreadable_folder
 from flamenco_p2p.rules.jobs.shots import shot_version
 from flamenco_p2p.store.reads.farm import FarmReads

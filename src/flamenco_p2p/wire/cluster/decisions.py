@@ -10,8 +10,8 @@ from contextlib import suppress
 
 import msgspec
 
+from flamenco_p2p.common.errors import ProgramTooOld
 from flamenco_p2p.farm.decisions import Envelope
-from flamenco_p2p.farm.errors import ProgramTooOld
 from flamenco_p2p.farm.ids import NodeId
 
 VERSION = 2

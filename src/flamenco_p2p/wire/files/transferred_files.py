@@ -6,6 +6,9 @@ from typing import Annotated, Final, Literal, cast
 
 from msgspec import UNSET, Meta, Struct, UnsetType
 
+from flamenco_p2p.common.notices import Notice, said, words
+from flamenco_p2p.common.notices import jobs as codes
+from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.farm import files as farm_files
 from flamenco_p2p.farm import ids
 from flamenco_p2p.farm.files import FETCH_REMEDY, MAX_BLOB_BYTES, Blob
@@ -17,9 +20,6 @@ from flamenco_p2p.farm.ids import (
     parse_task_id,
     short_id,
 )
-from flamenco_p2p.farm.notices import Notice, said, words
-from flamenco_p2p.farm.notices import jobs as codes
-from flamenco_p2p.farm.text import count_noun
 from flamenco_p2p.wire.files.checkout_manifest import check_manifest_size
 from flamenco_p2p.wire.json import BadBody
 from flamenco_p2p.wire.submissions import WantedWay

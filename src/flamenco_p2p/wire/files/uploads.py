@@ -9,7 +9,7 @@ from typing import Annotated, Final, Generic, TypeVar
 
 from msgspec import Meta, Struct
 
-from flamenco_p2p.farm.errors import TooLarge
+from flamenco_p2p.common.errors import TooLarge
 from flamenco_p2p.farm.files import MAX_BLOB_BYTES, Blob, parse_blob
 from flamenco_p2p.wire.json import BadBody, decode
 

@@ -9,7 +9,7 @@ import re
 from pathlib import PurePath
 from typing import Final
 
-from flamenco_p2p.in_blender.protocol.frames import RenderRequest
+from flamenco_p2p.common.protocol.frames import RenderRequest
 from flamenco_p2p.worker.blender.output_parser import ParsedLine
 
 _NUMBERED_NAME: Final = re.compile(r"(?P<start>.*?)(?P<hashes>#+)(?P<end>[^#.]*)[^#]*")

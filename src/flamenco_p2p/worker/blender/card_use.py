@@ -10,8 +10,8 @@ from typing import Final
 
 from msgspec import structs
 
+from flamenco_p2p.common.protocol.devices import plain_name
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, Drawing
-from flamenco_p2p.in_blender.protocol.devices import plain_name
 from flamenco_p2p.worker.blender import drawing
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 

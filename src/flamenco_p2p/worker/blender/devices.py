@@ -20,6 +20,9 @@ import msgspec
 import psutil
 from msgspec import structs
 
+from flamenco_p2p.common.notices import Notice, errors
+from flamenco_p2p.common.protocol.devices import Card, DeviceFacts, VulkanCard, model_of
+from flamenco_p2p.common.protocol.lines import DEVICES
 from flamenco_p2p.data_folder import cache_folder
 from flamenco_p2p.farm.devices import (
     CARD_TYPES,
@@ -33,11 +36,8 @@ from flamenco_p2p.farm.devices import (
     GraphicsCard,
     RenderDevices,
 )
-from flamenco_p2p.farm.notices import Notice, errors
 from flamenco_p2p.in_blender import calls, loader
 from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.in_blender.protocol.devices import Card, DeviceFacts, VulkanCard, model_of
-from flamenco_p2p.in_blender.protocol.lines import DEVICES
 from flamenco_p2p.rules.errors import quote_error
 from flamenco_p2p.system import hardware, resources
 from flamenco_p2p.system.disk import read_json

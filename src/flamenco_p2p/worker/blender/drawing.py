@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from flamenco_p2p.in_blender.protocol.devices import model_of, plain_name
+from flamenco_p2p.common.protocol.devices import model_of, plain_name
 
 VULKAN: Final = "vulkan"
 OPENGL: Final = "opengl"

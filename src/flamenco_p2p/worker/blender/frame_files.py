@@ -14,12 +14,12 @@ from glob import escape, glob
 from pathlib import Path
 from typing import Final
 
+from flamenco_p2p.common.frames.output_files import frame_path
+from flamenco_p2p.common.results.marks import has_output_mark
+from flamenco_p2p.common.results.writer import UNFINISHED, Writer, is_backup
 from flamenco_p2p.files.images import ImageState, check_image
-from flamenco_p2p.in_blender.results.marks import has_output_mark
-from flamenco_p2p.in_blender.results.writer import UNFINISHED, Writer, is_backup
 from flamenco_p2p.rules.frames import blender_arguments
 from flamenco_p2p.rules.frames.blender_arguments import render_commands
-from flamenco_p2p.rules.frames.output_files import frame_path
 from flamenco_p2p.system import drives
 
 # This maps format names, of Blender's Python API and of its command line, to file extensions.

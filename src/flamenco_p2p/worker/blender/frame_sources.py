@@ -7,10 +7,10 @@ from contextlib import suppress
 import msgspec
 from msgspec import structs
 
+from flamenco_p2p.common.protocol import lines
+from flamenco_p2p.common.protocol.raw_passes import PassFacts
 from flamenco_p2p.farm.completion import OpenedFile, RecordedKey
 from flamenco_p2p.farm.raw_passes import PassReport
-from flamenco_p2p.in_blender.protocol import lines
-from flamenco_p2p.in_blender.protocol.raw_passes import PassFacts
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 
 

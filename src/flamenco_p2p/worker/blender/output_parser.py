@@ -16,10 +16,10 @@ from typing import Any, Final
 
 from msgspec import Struct
 
+from flamenco_p2p.common.notices import Notice, errors, remarks, said
+from flamenco_p2p.common.protocol import lines
 from flamenco_p2p.farm.devices import DENOISER, FEATURES, OPTIX_DENOISER
 from flamenco_p2p.farm.jobs import KERNELS, SHADERS, FrameProgress
-from flamenco_p2p.farm.notices import Notice, errors, remarks, said
-from flamenco_p2p.in_blender.protocol import lines
 from flamenco_p2p.rules.errors import error_in, is_out_of_memory, quote_error
 
 # Blender 5 puts a time and a category before the message: `00:00.327  render           | Saved: …`.

@@ -11,19 +11,19 @@ from msgspec import json
 
 from flamenco_p2p import clock
 from flamenco_p2p.bundled_files import example_scene
-from flamenco_p2p.farm.errors import InternalError, Refused, TemporarilyUnavailable
-from flamenco_p2p.files.folders import temporary_folder
-from flamenco_p2p.in_blender import calls
-from flamenco_p2p.in_blender.formats.pixel_digests import pixel_digest
-from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.in_blender.protocol.lines import SAME_PICTURES
-from flamenco_p2p.in_blender.protocol.pictures import (
+from flamenco_p2p.common.errors import InternalError, Refused, TemporarilyUnavailable
+from flamenco_p2p.common.formats.pixel_digests import pixel_digest
+from flamenco_p2p.common.protocol.lines import SAME_PICTURES
+from flamenco_p2p.common.protocol.pictures import (
     ANSWER_FILE,
     PICTURE_FILE,
     REQUEST_FILE,
     ComparisonRequest,
     ConversionRequest,
 )
+from flamenco_p2p.files.folders import temporary_folder
+from flamenco_p2p.in_blender import calls
+from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.rules.errors import error_line, quote_error
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.programs import (

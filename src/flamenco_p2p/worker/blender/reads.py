@@ -17,10 +17,10 @@ from typing import Final
 
 from msgspec import structs
 
+from flamenco_p2p.common.notices import Notice, remarks
+from flamenco_p2p.common.protocol.lines import OBSERVED, Observed
 from flamenco_p2p.farm.completion import Read
 from flamenco_p2p.farm.files import TaskFolders
-from flamenco_p2p.farm.notices import Notice, remarks
-from flamenco_p2p.in_blender.protocol.lines import OBSERVED, Observed
 from flamenco_p2p.rules.files.origins import Origins
 
 # A task reports at most this many read files, as the farm's database stores them for each task.

@@ -13,9 +13,8 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.job_reports import BlenderCosts
-from flamenco_p2p.farm.notices import Notice
-from flamenco_p2p.in_blender.protocol.frames import (
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.protocol.frames import (
     END_BATCH,
     FAILED,
     QuestionMessage,
@@ -23,7 +22,8 @@ from flamenco_p2p.in_blender.protocol.frames import (
     RenderMessage,
     RenderRequest,
 )
-from flamenco_p2p.in_blender.protocol.scenes import SceneQuestion
+from flamenco_p2p.common.protocol.scenes import SceneQuestion
+from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.system.resources import IdleCores
 from flamenco_p2p.worker import capacity, process
@@ -223,7 +223,7 @@ def _measure_memory(pid: int) -> tuple[int, float, int]:
 
 
 class OpenBlender:
-    """A Blender that renders on request (`in_blender/protocol/frames`)."""
+    """A Blender that renders on request (`common/protocol/frames`)."""
 
     def __init__(self, setup: Setup, on_start: OnProcess, on_end: OnProcess) -> None:
         self.setup = setup

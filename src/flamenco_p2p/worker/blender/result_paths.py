@@ -20,14 +20,14 @@ from pathlib import Path, PurePath
 from typing import Final
 from uuid import uuid4
 
+from flamenco_p2p.common.formats.image_names import is_image
+from flamenco_p2p.common.frames.output_files import is_video
+from flamenco_p2p.common.notices import Notice, remarks
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.files import RANGES_FOLDER, TaskFolders
-from flamenco_p2p.farm.notices import Notice, remarks
-from flamenco_p2p.farm.text import join_names
 from flamenco_p2p.files.blend_file import open_blend, read_blender_version
 from flamenco_p2p.files.blobs.staging import has_integrity_mark
-from flamenco_p2p.in_blender.formats.image_names import is_image
 from flamenco_p2p.rules.files.origins import Origins
-from flamenco_p2p.rules.frames.output_files import is_video
 from flamenco_p2p.system import disk
 
 _SLASH: Final = rb"(?:/|\\\\?)"  # JSON doubles a backslash, so both forms match.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from flamenco_p2p.in_blender.protocol.frames import RenderRequest
+from flamenco_p2p.common.protocol.frames import RenderRequest
 from flamenco_p2p.worker.programs import Programs
 
 

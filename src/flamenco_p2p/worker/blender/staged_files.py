@@ -9,16 +9,16 @@ from pathlib import Path
 
 import msgspec
 
-from flamenco_p2p.in_blender.protocol import lines
-from flamenco_p2p.in_blender.results.staging import put_staged_in_place
+from flamenco_p2p.common.machine.own_folders import delete_tree
+from flamenco_p2p.common.protocol import lines
+from flamenco_p2p.common.results.staging import put_staged_in_place
 from flamenco_p2p.system import drives
-from flamenco_p2p.system.own_folders import delete_tree
 
 
 class StagedFiles:
     """Tracks the files that one run of Blender saves into staging folders, and their arrival.
 
-    `name` is the name of these folders (see `in_blender/results/staging`), or "" if the job's files
+    `name` is the name of these folders (see `common/results/staging`), or "" if the job's files
     are copied and need no staging. `waiting` has the final paths of the files that Blender has
     saved, but not yet moved into place.
     """

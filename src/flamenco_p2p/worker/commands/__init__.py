@@ -12,7 +12,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
-from flamenco_p2p.rules.units import format_duration
+from flamenco_p2p.common.units import format_duration
 from flamenco_p2p.worker.commands import blender, ffmpeg, file_management
 from flamenco_p2p.worker.commands.context import (
     CommandContext,

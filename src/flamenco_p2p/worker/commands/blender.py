@@ -12,24 +12,24 @@ from itertools import pairwise
 from pathlib import PurePosixPath, PureWindowsPath
 from typing import Any, Final, NamedTuple
 
+from flamenco_p2p.common.frames.output_files import saves_only_passes
+from flamenco_p2p.common.machine.blender_variables import COLOUR_VARIABLES
+from flamenco_p2p.common.notices import Notice, errors, remarks
+from flamenco_p2p.common.protocol.frames import HoldRequest, ImageRequest, SceneRequest
+from flamenco_p2p.common.protocol.raw_passes import PassRequest
 from flamenco_p2p.farm.devices import CUDA, FEATURES, NO_DEVICE_NEED, OPTIX, DeviceNeed
 from flamenco_p2p.farm.files import RANGES_FOLDER, TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder
 from flamenco_p2p.farm.kept_scenes import SceneOrder
-from flamenco_p2p.farm.notices import Notice, errors, remarks
 from flamenco_p2p.files.artist_profile import profile_of_checkout
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.in_blender.protocol.frames import HoldRequest, ImageRequest, SceneRequest
-from flamenco_p2p.in_blender.protocol.raw_passes import PassRequest
 from flamenco_p2p.rules.frames.batches import BATCH_LIMIT_S
 from flamenco_p2p.rules.frames.blender_arguments import render_commands, split_at_script_arguments
 from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
-from flamenco_p2p.rules.frames.output_files import saves_only_passes
 from flamenco_p2p.rules.frames.overrides import is_override_script
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
 from flamenco_p2p.system import drives, resources
-from flamenco_p2p.system.blender_variables import COLOUR_VARIABLES
 from flamenco_p2p.worker.blender import devices, drawing, frame_files
 from flamenco_p2p.worker.commands.blender_run import (
     REPORT_OPEN_FILE,

@@ -18,22 +18,22 @@ from typing import Final
 import msgspec
 
 from flamenco_p2p.clock import steady_s
-from flamenco_p2p.farm.files import TaskFolders
-from flamenco_p2p.farm.holds import HoldFinding, HoldReport
-from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.farm.kept_scenes import SceneReport
-from flamenco_p2p.farm.notices import Notice, errors, remarks, said
-from flamenco_p2p.files.artifacts.previews import ShownRange
-from flamenco_p2p.files.check_copies import copies_folder
-from flamenco_p2p.files.images import name_artists_file
-from flamenco_p2p.in_blender.protocol import lines
-from flamenco_p2p.in_blender.protocol.frames import (
+from flamenco_p2p.common.notices import Notice, errors, remarks, said
+from flamenco_p2p.common.protocol import lines
+from flamenco_p2p.common.protocol.frames import (
     GAVE_UP_STATUS,
     NO_REQUESTS_STATUS,
     CheckFailure,
     RenderRequest,
 )
-from flamenco_p2p.in_blender.results.staging import unstaged
+from flamenco_p2p.common.results.staging import unstaged
+from flamenco_p2p.farm.files import TaskFolders
+from flamenco_p2p.farm.holds import HoldFinding, HoldReport
+from flamenco_p2p.farm.jobs import FrameProgress
+from flamenco_p2p.farm.kept_scenes import SceneReport
+from flamenco_p2p.files.artifacts.previews import ShownRange
+from flamenco_p2p.files.check_copies import copies_folder
+from flamenco_p2p.files.images import name_artists_file
 from flamenco_p2p.rules.files.origins import ORIGINS_PLACE, Origins
 from flamenco_p2p.rules.frames.checks import failure_notice
 from flamenco_p2p.rules.frames.kept import COMPARED_FOLDER

@@ -15,21 +15,21 @@ from typing import Any, Final, Self, TypeVar
 
 from msgspec import Struct, structs
 
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.notices import Notice, Value, errors, remarks, said
+from flamenco_p2p.common.protocol.lines import IN_PLACE, OBSERVED, SET_ASIDE, STAGING
+from flamenco_p2p.common.results.staging import new_staging_name, unstaged
 from flamenco_p2p.farm.completion import OpenedFile, Read, RecordedKey
 from flamenco_p2p.farm.devices import OVERRIDABLE, DeviceNeed
-from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import TaskFileProvider, TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
 from flamenco_p2p.farm.ids import format_id, parse_task_id
 from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.farm.jobs import FrameProgress, PassOrder
 from flamenco_p2p.farm.kept_scenes import SceneOrder, SceneReport
-from flamenco_p2p.farm.notices import Notice, Value, errors, remarks, said
 from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.blend_file import read_blender_version
-from flamenco_p2p.in_blender.protocol.lines import IN_PLACE, OBSERVED, SET_ASIDE, STAGING
-from flamenco_p2p.in_blender.results.staging import new_staging_name, unstaged
 from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.errors import join_errors
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER
@@ -57,7 +57,7 @@ _Result = TypeVar("_Result")
 class Failed(Exception):
     """A failure, with all the notices that explain it in `parts`.
 
-    `values` are facts about the whole failure, such as the exit code; see `farm/notices/errors`.
+    `values` are facts about the whole failure, such as the exit code; see `common/notices/errors`.
     """
 
     def __init__(self, *parts: Notice | str, **values: Value) -> None:

@@ -19,14 +19,14 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from PIL import Image
 
+from flamenco_p2p.common.notices import Notice, remarks, said
+from flamenco_p2p.common.protocol.lines import REMARK, VIDEO
+from flamenco_p2p.common.protocol.videos import SCENE_SETTINGS, VideoRequest
+from flamenco_p2p.common.results.staging import unstaged
 from flamenco_p2p.farm.devices import VIDEOS, DeviceNeed
-from flamenco_p2p.farm.notices import Notice, remarks, said
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.in_blender.protocol.lines import REMARK, VIDEO
-from flamenco_p2p.in_blender.protocol.videos import SCENE_SETTINGS, VideoRequest
-from flamenco_p2p.in_blender.results.staging import unstaged
 from flamenco_p2p.rules import shell_words
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.jobs import worker_commands

@@ -19,11 +19,11 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from flamenco_p2p.common.machine.own_folders import delete_tree
 from flamenco_p2p.files.partial_files import partial_name
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import PIECE_BYTES, delete_file, real_path, rename_if_free, replace
 from flamenco_p2p.system.errors import file_error_text
-from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed, Parameters, quote
 
 

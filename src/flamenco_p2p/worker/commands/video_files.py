@@ -9,10 +9,10 @@ from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
 
-from flamenco_p2p.in_blender.protocol.videos import FINAL_STEM
-from flamenco_p2p.in_blender.results.ledger import VideoFrames, ledger_of
-from flamenco_p2p.in_blender.results.staging import put_staged_in_place
-from flamenco_p2p.in_blender.results.writer import version_of
+from flamenco_p2p.common.protocol.videos import FINAL_STEM
+from flamenco_p2p.common.results.ledger import VideoFrames, ledger_of
+from flamenco_p2p.common.results.staging import put_staged_in_place
+from flamenco_p2p.common.results.writer import version_of
 from flamenco_p2p.system import disk, drives
 from flamenco_p2p.worker.blender.staged_files import delete_staging
 from flamenco_p2p.worker.commands.context import CommandContext, CommandFailed

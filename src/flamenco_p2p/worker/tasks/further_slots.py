@@ -10,7 +10,7 @@ from typing import NamedTuple
 from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.clock import wait_for
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.worker.frames_at_once import FramesAtOnce
 from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.tasks.slot import Slot

@@ -14,13 +14,13 @@ from msgspec import Struct, field, structs
 
 from flamenco_p2p.client.answers import Command
 from flamenco_p2p.clock import steady_s
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm.completion import RecordedKey
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.holds import HoldReport
 from flamenco_p2p.farm.ids import format_task_id
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.kept_scenes import SceneReport
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S, with_frames

@@ -28,20 +28,20 @@ from msgspec import UNSET
 
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.clock import now_ms, steady_s, wait_for
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.units import describe_duration
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.devices import DeviceNeed
-from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.farm.files import OutputFile, ReturnCause
 from flamenco_p2p.farm.holds import HoldReport
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.kept_scenes import SceneReport
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.rules.released_sentences import (
     completion_message,
     error_activity,
     remark_sentence,
 )
-from flamenco_p2p.rules.units import describe_duration
 from flamenco_p2p.store.local.outbox import OutboxStore, StoredUpdate, Update
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 from flamenco_p2p.wire.tasks import BatchTask

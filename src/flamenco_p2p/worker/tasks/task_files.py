@@ -23,7 +23,9 @@ from PIL import Image
 
 from flamenco_p2p.bundled_files import was_replaced
 from flamenco_p2p.client.answers import AssignedTask, Command
-from flamenco_p2p.farm.errors import FarmError, Refused
+from flamenco_p2p.common.errors import FarmError, Refused
+from flamenco_p2p.common.formats.windows_names import without_stand_ins
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm.files import (
     BATCH_SUFFIX,
     Blob,
@@ -36,10 +38,8 @@ from flamenco_p2p.farm.files import (
     TaskFolders,
 )
 from flamenco_p2p.farm.ids import parse_task_id
-from flamenco_p2p.farm.notices import Notice
 from flamenco_p2p.files.artifacts import previews
 from flamenco_p2p.files.images import IMAGE_FORMATS
-from flamenco_p2p.in_blender.formats.windows_names import without_stand_ins
 from flamenco_p2p.rules.files.transfer_mode import for_windows, path_trouble, windows_drives_in
 from flamenco_p2p.rules.frames.blender_arguments import FrameNames
 from flamenco_p2p.rules.settings.variables import (

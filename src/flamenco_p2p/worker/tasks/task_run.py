@@ -20,11 +20,11 @@ from msgspec import structs
 
 from flamenco_p2p.client.answers import AssignedTask, Command
 from flamenco_p2p.clock import steady_s, suspended_s, wait_for
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.notices import Notice, errors
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.files import TaskFileProvider
 from flamenco_p2p.farm.jobs import FIRST_EPOCH, FrameProgress
-from flamenco_p2p.farm.notices import Notice, errors
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.rules.errors import add_memory_use, join_errors
 from flamenco_p2p.system import drives, resources

@@ -16,8 +16,8 @@ from typing import Final, TypeVar
 from flamenco_p2p.client.answers import AssignedTask, MayKeepRunning
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.clock import steady_s
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.devices import CardLoad
-from flamenco_p2p.farm.errors import FarmError
 from flamenco_p2p.rules.frames.image_slices import image_part
 from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
 from flamenco_p2p.system import hardware, resources

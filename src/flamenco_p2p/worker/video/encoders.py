@@ -11,10 +11,10 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from flamenco_p2p.common.protocol.videos import ENCODED, READY, SegmentRequest
 from flamenco_p2p.farm.devices import VIDEOS, DeviceNeed
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.in_blender.protocol.videos import ENCODED, READY, SegmentRequest
 from flamenco_p2p.rules.jobs.worker_commands import IS_FINAL_PARAMETER, IS_PREVIEW_PARAMETER
 from flamenco_p2p.system.background import background
 from flamenco_p2p.worker import ffmpeg_arguments, process

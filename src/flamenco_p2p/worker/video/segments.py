@@ -16,8 +16,9 @@ from typing import Final, NamedTuple, Self, TypeVar
 from PIL import Image
 
 from flamenco_p2p import __version__
+from flamenco_p2p.common.machine import own_files
 from flamenco_p2p.files.images import IMAGE_FORMATS
-from flamenco_p2p.system import disk, own_files
+from flamenco_p2p.system import disk
 from flamenco_p2p.worker.video.encoders import Blender, Encoder
 from flamenco_p2p.worker.video.mp4 import CannotJoin, Clip
 

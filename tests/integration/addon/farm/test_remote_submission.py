@@ -20,7 +20,7 @@ from blender_addon.core.own_node import NO_DOWNLOAD, Setup
 from blender_addon.core.sets import request_for_combination, submit_set
 from blender_addon.core.submission import submit_scene
 from blender_addon.core.watch import Watch
-from flamenco_p2p.submit.variants import Combination
+from flamenco_p2p.common.jobs.variants import Combination
 from tests.integration.addon.farm.test_submission import job_request
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.terminal import LIMIT_S, Farm, smaller_scene

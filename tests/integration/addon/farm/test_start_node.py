@@ -15,7 +15,7 @@ from blender_addon.core.errors import FarmError
 from blender_addon.core.farm_client import FarmClient
 from blender_addon.core.find_node import own_node
 from blender_addon.core.own_node import start_node
-from flamenco_p2p.system.node_search import DATA_MARK
+from flamenco_p2p.common.machine.node_search import DATA_MARK
 from tests.integration.farm import terminal
 
 OPTIONS = ("--host", "127.0.0.1", "--port", "0", "--solo", "--no-worker")

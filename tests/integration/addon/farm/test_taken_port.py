@@ -12,8 +12,8 @@ import pytest
 
 from blender_addon.core.find_node import own_node
 from blender_addon.core.watch import View, Watch
+from flamenco_p2p.common.machine.node_search import ADDRESS_FILE
 from flamenco_p2p.data_folder import DataFolder
-from flamenco_p2p.system.node_search import ADDRESS_FILE
 from tests.integration.addon.farm.test_start_node import check_start, environment
 from tests.integration.farm import terminal
 

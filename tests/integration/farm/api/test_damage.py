@@ -14,9 +14,9 @@ import pytest
 
 from flamenco_p2p.cluster.persistence import recovery
 from flamenco_p2p.cluster.persistence.recovery import NOTICE_FILE, SNAPSHOT_FOLDER
+from flamenco_p2p.common.errors import InternalError, NodeRestarting
 from flamenco_p2p.config import Config
 from flamenco_p2p.data_folder import DataFolder
-from flamenco_p2p.farm.errors import InternalError, NodeRestarting
 from flamenco_p2p.node import running_node
 from flamenco_p2p.store import integrity_check
 from flamenco_p2p.store.raft_log import RaftLog

@@ -11,13 +11,13 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.common.errors import Conflict, Refused
+from flamenco_p2p.common.machine.node_search import read_address
 from flamenco_p2p.config import Config
 from flamenco_p2p.data_folder import DataFolder
-from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.node import running_node
 from flamenco_p2p.store.reads.lists import ListedTask, TaskQuery
-from flamenco_p2p.system.node_search import read_address
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import V3, Answer, Farm
 from tests.support.small_disk import SmallDisk, small_disk

@@ -16,7 +16,7 @@ import aiohttp
 from flamenco_p2p.client.connection import Connection
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.client.peer_blobs import PeerBlobs
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.node import RunningNode

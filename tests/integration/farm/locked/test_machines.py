@@ -9,9 +9,9 @@ import pytest
 
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import Gone, NodeRestarting
+from flamenco_p2p.common.machine.node_search import read_token
 from flamenco_p2p.farm.cluster import Contact
-from flamenco_p2p.farm.errors import Gone, NodeRestarting
-from flamenco_p2p.system.node_search import read_token
 from tests.integration.farm.locked.farms import call, job_names, locked_farm, notes, submit, until
 
 

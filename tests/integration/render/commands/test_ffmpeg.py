@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from PIL import Image
 
-from flamenco_p2p.in_blender.results.staging import unstaged
+from flamenco_p2p.common.results.staging import unstaged
 from flamenco_p2p.worker import programs
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.programs import FfmpegProgram, Programs

@@ -62,7 +62,8 @@ def test_a_running_node_of_0_1_0_gets_its_passes_with_the_new_files(
     make(program, project, "make_passes")
     settings = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))
     in_wheel = settings["tool"]["hatch"]["build"]["targets"]["wheel"]["force-include"]
-    shutil.copytree(loader.FOLDER, tmp_path / "flamenco_p2p/in_blender")
+    for package in loader.PACKAGES:
+        shutil.copytree(package, tmp_path / "flamenco_p2p" / package.name)
     (tmp_path / "flamenco_p2p/worker").mkdir()
     source = "downloads/for_0_1_0/passes_in_blender.py"
     shutil.copy(ROOT / source, tmp_path / in_wheel[source])

@@ -58,7 +58,7 @@ MAY_REMEMBER = (
 )
 READ_ALL = """
 import bpy, json, sys
-from flamenco_p2p_in_blender.scripts.script_memory import handlers_remember
+from flamenco_p2p_loaded.in_blender.scripts.script_memory import handlers_remember
 texts = sys.argv[-1]
 answers = []
 for text in json.loads(texts):

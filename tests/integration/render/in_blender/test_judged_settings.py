@@ -19,6 +19,12 @@ pytestmark = pytest.mark.each_wheel
 TOOLS = Path(holds.__file__).parent
 
 
+def copy_of_package(folder):
+    for package in loader.PACKAGES:
+        shutil.copytree(package, folder / "program" / package.name)
+    return folder / "program/in_blender"
+
+
 def run(program, script, *arguments):
     argv = [*program.argv, *OPTIONS, "--python-exit-code", "3", "-P", TOOLS / script]
     return subprocess.run([*argv, "--", *arguments], capture_output=True, text=True, check=False)
@@ -32,7 +38,7 @@ def with_package(program, package):
 @pytest.fixture(scope="module")
 def taken_off(forked_embedded, tmp_path_factory):
     folder = tmp_path_factory.mktemp("judged")
-    package = shutil.copytree(loader.FOLDER, folder / "program/in_blender")
+    package = copy_of_package(folder)
     done = run(
         with_package(forked_embedded, package), "taken_off.py", package, folder / "found.json"
     )
@@ -62,7 +68,7 @@ def test_whichever_property_is_taken_off_is_noticed(taken_off):
 
 
 def test_without_one_property_the_lane_fails(forked_embedded, tmp_path):
-    package = shutil.copytree(loader.FOLDER, tmp_path / "program/in_blender")
+    package = copy_of_package(tmp_path)
     listed = package / "scene/judged_settings.txt"
     listed.write_text(re.sub(r"\bfilm_transparent\b", "", listed.read_text("utf-8")), "utf-8")
     lane = run(with_package(forked_embedded, package), "unjudged.py")
@@ -76,8 +82,8 @@ bpy.types.Object.tag = bpy.props.StringProperty()
 bpy.types.ShaderNodeBsdfPrincipled.is_checked = bpy.props.BoolProperty()
 scene.objects["Cube"].tag = "hero"
 bpy.data.materials["Material"].node_tree.nodes["Principled BSDF"].is_checked = True
-from flamenco_p2p_in_blender.keys.key_pass import make_keys
-from flamenco_p2p_in_blender.ranges.range_limits import why_in_one_piece
+from flamenco_p2p_loaded.in_blender.keys.key_pass import make_keys
+from flamenco_p2p_loaded.in_blender.ranges.range_limits import why_in_one_piece
 first, second = make_keys(scene, [1, 2]).values()
 assert first == second and not why_in_one_piece(scene)
 """

@@ -1,4 +1,4 @@
-"""The loader brings this one package into Blender, and changes nothing else."""
+"""The loader brings two packages into Blender, and changes nothing else."""
 
 import json
 import subprocess
@@ -10,11 +10,15 @@ from tests.support.forked_blender import OPTIONS, not_forked
 
 pytestmark = pytest.mark.each_wheel
 
+PACKAGES = [f"{loader.NAME}.{one.name}" for one in loader.PACKAGES]
 BEFORE = "import sys; sys.paths_before = [*sys.path]"
 AFTER = f"""
 import importlib, importlib.util, json, pkgutil, sys
-package = sys.modules["{loader.NAME}"]
-modules = [found.name for found in pkgutil.walk_packages(package.__path__, "{loader.NAME}.")]
+modules = [
+    found.name
+    for package in map(importlib.import_module, {PACKAGES})
+    for found in pkgutil.walk_packages(package.__path__, package.__name__ + ".")
+]
 for name in modules:
     importlib.import_module(name)
 seen = {{
@@ -33,7 +37,7 @@ def test_blender_gets_every_module_and_no_name_that_a_project_may_use(program, t
     argv += loader.call_arguments(calls.escape_output_path)
     subprocess.run([*argv, "--python-expr", AFTER, "--", tmp_path / "seen"], check=True)
     assert json.loads((tmp_path / "seen").read_text()) == {
-        "modules": len([*loader.FOLDER.rglob("*.py")]) - 1,
+        "modules": sum(len([*one.rglob("*.py")]) - 1 for one in loader.PACKAGES),
         "same paths": True,
         "has the program": False,
         "hidden names": [],

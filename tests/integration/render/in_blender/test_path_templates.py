@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from flamenco_p2p.in_blender.formats.path_templates import PathTemplates
+from flamenco_p2p.common.formats.path_templates import PathTemplates
 from tests.support.projects.blenders import NEW, make
 from tests.support.versions import embedded_version
 

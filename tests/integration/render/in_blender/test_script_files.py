@@ -8,7 +8,7 @@ from tests.support.embedded import EMBEDDED_BLENDER
 
 WRITING = """
 import sys
-from flamenco_p2p_in_blender.scripts.script_files import watched_files
+from flamenco_p2p_loaded.in_blender.scripts.script_files import watched_files
 files = watched_files()
 files.checkout, files.is_on = sys.argv[-2], True
 with open(files.checkout + "/log.txt", sys.argv[-1]) as log:

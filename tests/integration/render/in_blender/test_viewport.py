@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.real_program, pytest.mark.each_wheel]
 OPENS = """
 import bpy, runpy
 runpy.run_path({loader!r})["load"]()
-from flamenco_p2p_in_blender.rendering.render_session import _open
+from flamenco_p2p_loaded.in_blender.rendering.render_session import _open
 
 def add_script(event, body):
     text = bpy.data.texts.new("script.py")

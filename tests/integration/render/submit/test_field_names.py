@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from blender_asset_tracer.blendfile import BlendFile
 
-from flamenco_p2p.in_blender.tables.simulation_kinds import SimulationKind
+from flamenco_p2p.common.tables.simulation_kinds import SimulationKind
 from flamenco_p2p.rules.changes.inventories import FIRST_BLENDER
 from flamenco_p2p.submit import blend
 from flamenco_p2p.submit.blend.inventory import animation, ignored_fields

@@ -7,8 +7,8 @@ import msgspec
 import pytest
 import zstandard
 
-from flamenco_p2p.farm.notices import changes as codes
-from flamenco_p2p.farm.notices import words
+from flamenco_p2p.common.notices import changes as codes
+from flamenco_p2p.common.notices import words
 from flamenco_p2p.rules.changes.comparison import MAIN, compare
 from flamenco_p2p.rules.changes.inventories import Inventory
 from flamenco_p2p.submit.blend.inventory import read_inventory

@@ -16,15 +16,15 @@ import pytest
 
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.client.base_client import as_record
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.in_blender.protocol.scenes import SceneSummary
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.jobs.new_job import default_output_root
+from flamenco_p2p.common.protocol.scenes import SceneSummary
 from flamenco_p2p.submit.blend.data_blocks import Blend
 from flamenco_p2p.submit.job_settings import (
     opened_scene,
     parse_setting,
     running_blender,
 )
-from flamenco_p2p.submit.new_job import default_output_root
 from flamenco_p2p.wire.job_types import AvailableJobType
 from tests.support.embedded import EMBEDDED_BLENDER
 from tests.support.forked_blender import READING, forking

@@ -6,7 +6,7 @@ from typing import NamedTuple
 import pytest
 from PIL import Image
 
-from flamenco_p2p.in_blender.tables.simulation_kinds import SimulationKind
+from flamenco_p2p.common.tables.simulation_kinds import SimulationKind
 from flamenco_p2p.submit.blend.dependencies import DependencyTracer
 from tests.support.projects.blenders import BOTH, NEW, run_script
 from tests.unit.jobtypes.in_this_process import compile_here, shipped

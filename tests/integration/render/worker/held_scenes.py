@@ -11,9 +11,9 @@ def at_opening(script: str) -> str:
 def in_workers(script: str) -> str:
     """The same for a script that changes `budget` or `key_search`. Blender alone skips it."""
     return at_opening(f"""import os, sys
-if "flamenco_p2p_in_blender" in sys.modules:
-    from flamenco_p2p_in_blender.check import budget
-    from flamenco_p2p_in_blender.holds import key_search
+if "flamenco_p2p_loaded" in sys.modules:
+    from flamenco_p2p_loaded.common.check import budget
+    from flamenco_p2p_loaded.in_blender.holds import key_search
     {script}""")
 
 
@@ -48,7 +48,7 @@ def unnoticed_motion(since: int) -> str:
     motion = f"""
 bpy.data.objects["Cube"].driver_add("location", 2).driver.expression = "max(0, frame - {since}) / 4"
 """
-    module = "sys.modules['flamenco_p2p_in_blender.protocol.keys']"
+    module = "sys.modules['flamenco_p2p_loaded.common.protocol.keys']"
     key = f"{module}.FrameKey({module}.KeySet('a', 'b', 'c'), 'same')"
     keys = f"key_search.make_keys = lambda _, frames, *__, **___: dict.fromkeys(frames, {key})"
     return motion + in_workers(keys)

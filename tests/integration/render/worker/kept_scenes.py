@@ -5,7 +5,7 @@ from tests.integration.render.worker.held_scenes import in_workers
 
 def in_keepers(script: str) -> str:
     """Return the change after which a worker's Blender changes modules of `kept_scene`."""
-    modules = "from flamenco_p2p_in_blender.kept_scene import account, keeper, safe_scenes"
+    modules = "from flamenco_p2p_loaded.in_blender.kept_scene import account, keeper, safe_scenes"
     return in_workers(f"{modules}\n    {script}")
 
 

@@ -99,7 +99,9 @@ def held(program, folder, change):
 
 def blinded(kind):
     change, statement = KINDS[kind]
-    modules = "import bpy; from flamenco_p2p_in_blender.keys import footage, reading, rendered"
+    modules = (
+        "import bpy; from flamenco_p2p_loaded.in_blender.keys import footage, reading, rendered"
+    )
     return change + in_workers(f"{modules}; {statement}")
 
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.common.notices import Notice, errors
 from flamenco_p2p.farm.files import TaskFolders
-from flamenco_p2p.farm.notices import Notice, errors
 from flamenco_p2p.rules.errors import join_errors, needs_new_file, remedy_for
 from flamenco_p2p.rules.jobs.repairs import repair_kinds
 from flamenco_p2p.rules.released_sentences import error_activity, read_error

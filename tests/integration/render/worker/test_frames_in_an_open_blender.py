@@ -22,10 +22,10 @@ import pytest
 from msgspec import structs
 from PIL import Image, ImageChops, ImageStat
 
+from flamenco_p2p.common.protocol.frames import RenderRequest
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
-from flamenco_p2p.in_blender.protocol.frames import RenderRequest
 from flamenco_p2p.worker.blender import resident_blender
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender import early_command_line

@@ -309,7 +309,7 @@ def test_a_path_with_the_cameras_name_is_not_guessed(
 ) -> None:
     attempt = """
 import unittest
-from flamenco_p2p_in_blender.holds.kept_frame import _paths
+from flamenco_p2p_loaded.in_blender.holds.kept_frame import _paths
 r.filepath, scene.timeline_markers[0].camera = "//{camera_name}/#", scene.camera
 with unittest.TestCase().assertRaisesRegex(ValueError, "markers"):
     _paths(scene, 1)
@@ -321,7 +321,7 @@ def test_only_graphics_cards_may_differ_a_little(program: BlenderProgram, tmp_pa
     comparisons = f"""
 import runpy
 calls = runpy.run_path({loader.__file__!r})["load"]()
-from flamenco_p2p_in_blender.holds.kept_frame import KeptFrame
+from flamenco_p2p_loaded.in_blender.holds.kept_frame import KeptFrame
 def kept(energy, engine):
     r.engine, scene.objects["Light"].data.energy = "CYCLES", energy
     bpy.ops.render.render(animation=True)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.farm.notices import errors
+from flamenco_p2p.common.notices import errors
 from flamenco_p2p.rules.frames.overrides import parse_overrides
 from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
 from flamenco_p2p.worker.commands import run_command

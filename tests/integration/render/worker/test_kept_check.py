@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
+from flamenco_p2p.common.check.tolerance import Picture, look_alike
 from flamenco_p2p.files.check_copies import places_of_copies, possible_places
-from flamenco_p2p.in_blender.check.tolerance import Picture, look_alike
 from flamenco_p2p.worker.blender.kept_check import differs_from_earlier
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 from msgspec import structs
 
+from flamenco_p2p.common.protocol import lines
 from flamenco_p2p.farm.holds import HoldFinding
 from flamenco_p2p.farm.kept_scenes import SceneOrder
-from flamenco_p2p.in_blender.protocol import lines
 from flamenco_p2p.worker.blender import resident_blender
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs

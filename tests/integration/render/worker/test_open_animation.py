@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
+from flamenco_p2p.common.notices import Notice, remarks
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder
-from flamenco_p2p.farm.notices import Notice, remarks
 from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.commands.blender_run import OpenBlenderFailed
@@ -34,7 +34,7 @@ ALL_FRAMES = range(1, 25)
 PLAYS_WITH_FREESTYLE = """
 import bpy, runpy
 runpy.run_path({loader!r})["load"]()
-from flamenco_p2p_in_blender.rendering.earlier_frames import play_at_once
+from flamenco_p2p_loaded.in_blender.rendering.earlier_frames import play_at_once
 render = bpy.context.scene.render
 render.engine, render.use_freestyle, render.resolution_percentage = "BLENDER_WORKBENCH", True, 2
 play_at_once(bpy.context.scene, 2)

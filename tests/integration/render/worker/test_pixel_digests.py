@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.in_blender.formats.pixel_digests import pixel_digest
+from flamenco_p2p.common.formats.pixel_digests import pixel_digest
 from flamenco_p2p.worker.programs import BlenderProgram
 from tests.support.projects.blenders import make
 

@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
+from flamenco_p2p.common.results.ledger import MARKS
+from flamenco_p2p.common.results.marks import has_output_mark, set_output_mark
+from flamenco_p2p.common.results.staging import new_staging_name
 from flamenco_p2p.farm.holds import HoldOrder
-from flamenco_p2p.in_blender.results.ledger import MARKS
-from flamenco_p2p.in_blender.results.marks import has_output_mark, set_output_mark
-from flamenco_p2p.in_blender.results.staging import new_staging_name
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.support.forked_blender import OPTIONS

@@ -16,8 +16,8 @@ import pytest
 import flamenco_p2p
 from flamenco_p2p.client.answers import AssignedTask, Command
 from flamenco_p2p.client.worker_client import WorkerClient
+from flamenco_p2p.common.notices import Notice, errors, said
 from flamenco_p2p.farm.devices import DeviceNeed, GraphicsCard, RenderDevices
-from flamenco_p2p.farm.notices import Notice, errors, said
 from flamenco_p2p.rules.released_sentences import read_completion
 from flamenco_p2p.wire.blender_versions import BlenderNeed
 from flamenco_p2p.worker import commands

@@ -23,8 +23,8 @@ WITH_ALPHA = """
 r.image_settings.file_format, r.image_settings.color_mode, scene.frame_end = "OPEN_EXR", "RGBA", 3
 """
 REFUSES_ALPHA = at_opening("""import sys
-if "flamenco_p2p_in_blender" in sys.modules:
-    from flamenco_p2p_in_blender import temporary_changes
+if "flamenco_p2p_loaded" in sys.modules:
+    from flamenco_p2p_loaded.in_blender import temporary_changes
     def refusing(owner, name, value):
         if (name, value) != ("color_mode", "RGBA"):
             setattr(owner, name, value)
@@ -34,7 +34,7 @@ if "flamenco_p2p_in_blender" in sys.modules:
 CHANGES = """
 import runpy
 runpy.run_path({loader!r})["load"]()
-from flamenco_p2p_in_blender.temporary_changes import changed
+from flamenco_p2p_loaded.in_blender.temporary_changes import changed
 image = r.image_settings
 image.color_mode, image.color_depth = "RGBA", "16"
 with changed(image, file_format="JPEG", of_another_blender=1):

@@ -15,7 +15,7 @@ from typing import Any
 import psutil
 from PIL import Image, ImageChops
 
-from flamenco_p2p.system.node_search import read_address
+from flamenco_p2p.common.machine.node_search import read_address
 from tests import NO_POWER
 from tests.integration.farm.api import requests
 from tests.integration.farm.removal import wait_for_report

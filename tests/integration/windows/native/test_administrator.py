@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.files import folders
 
 pytestmark = pytest.mark.on_windows

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.common.formats.windows_names import without_stand_ins
 from flamenco_p2p.in_blender import loader
-from flamenco_p2p.in_blender.formats.windows_names import without_stand_ins
 from tests.support.embedded import EMBEDDED_PYTHON
 
 pytestmark = pytest.mark.on_windows
@@ -36,8 +36,8 @@ assert (node.directory, node.file_name) == ("//why?/", "a|b_")
 
 scene.render.image_settings.media_type, scene.render.filepath = "VIDEO", "//cut?.mp4"
 scene.render.ffmpeg.format = "MPEG4"
-from flamenco_p2p_in_blender.protocol.videos import VideoRequest
-from flamenco_p2p_in_blender.video.video_rendering import video_path
+from flamenco_p2p_loaded.common.protocol.videos import VideoRequest
+from flamenco_p2p_loaded.in_blender.video.video_rendering import video_path
 request = VideoRequest(
     scene="", frames=[""], runs=[], named_for=(1, 1), per_second=24, video="scene", folder=outputs
 )

@@ -9,7 +9,7 @@ import click
 import pytest
 
 from flamenco_p2p.cli.errors import ErrorReportingGroup
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.files import blend_file
 from flamenco_p2p.integrations.executables import check_interpreted_script, find_program
 from flamenco_p2p.library.shot_files import find_shots

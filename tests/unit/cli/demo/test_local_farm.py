@@ -16,8 +16,8 @@ import pytest
 
 from flamenco_p2p.cli import demo as local_farm
 from flamenco_p2p.cli.demo import AnyLiveNode, DemoNode
-from flamenco_p2p.farm.errors import InternalError
-from flamenco_p2p.system.node_search import ADDRESS_FILE
+from flamenco_p2p.common.errors import InternalError
+from flamenco_p2p.common.machine.node_search import ADDRESS_FILE
 
 WITHIN_S = 30.0
 

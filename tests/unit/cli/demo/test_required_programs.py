@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.cli import demo
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.library.job_builder import Scene
 from flamenco_p2p.worker.programs import LIBRARIES_DEBIAN, BlenderProgram, FfmpegProgram, Programs
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from click.testing import CliRunner
 
 from flamenco_p2p.cli.program import program
-from flamenco_p2p.system.node_search import ADDRESS_FILE
+from flamenco_p2p.common.machine.node_search import ADDRESS_FILE
 
 
 def test_without_a_node_the_doctor_checks_the_machine(tmp_path: Path, free_port: int) -> None:

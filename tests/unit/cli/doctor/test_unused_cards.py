@@ -9,8 +9,8 @@ from unittest.mock import AsyncMock
 import pytest
 
 from flamenco_p2p.cli import doctor
+from flamenco_p2p.common.protocol.lines import DEVICES
 from flamenco_p2p.config import FILE_NAME
-from flamenco_p2p.in_blender.protocol.lines import DEVICES
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.rules.doctor import run_checks
 from flamenco_p2p.worker.blender.devices import ask_for_devices

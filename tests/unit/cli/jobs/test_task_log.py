@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from flamenco_p2p.cli.jobs.task_log import LineFilter
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 
 
 def shown(pattern: str | None, *pieces: str) -> str:

@@ -13,8 +13,8 @@ import pytest
 
 from flamenco_p2p import data_folder
 from flamenco_p2p.cli.node.run import adopt_data_folder
+from flamenco_p2p.common.machine import node_search
 from flamenco_p2p.data_folder import DataFolder, Identity, default_folder
-from flamenco_p2p.system import node_search
 
 CARDS = ("d8:bb:c1:00:00:01",)
 

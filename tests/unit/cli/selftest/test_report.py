@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p.cli.selftest_report import STEPS, Report, Step, render_report
+from flamenco_p2p.common.redaction import Redactions, redact
 from flamenco_p2p.farm.cluster import Finding
-from flamenco_p2p.rules.redaction import Redactions, redact
 
 TOKEN = "0f" * 32
 LINUX = Redactions(

@@ -24,7 +24,7 @@ from flamenco_p2p.cluster.persistence.recovery import (
     mark_untrusted,
     open_databases,
 )
-from flamenco_p2p.farm.errors import InternalError, NodeRestarting
+from flamenco_p2p.common.errors import InternalError, NodeRestarting
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_decisions import SetPriority
 from flamenco_p2p.raft.effects import Persist

@@ -20,8 +20,8 @@ from flamenco_p2p.cluster.persistence.writer import (
     WriteResult,
     WriterRequest,
 )
+from flamenco_p2p.common.errors import InternalError, NodeRestarting
 from flamenco_p2p.farm import decisions as d
-from flamenco_p2p.farm.errors import InternalError, NodeRestarting
 from flamenco_p2p.raft.effects import (
     Apply,
     InstallSnapshot,

@@ -20,7 +20,7 @@ from flamenco_p2p.cluster.persistence.writer import StateHasher
 from flamenco_p2p.cluster.replication import consistency_check
 from flamenco_p2p.cluster.replication.consistency_check import reference_hash
 from flamenco_p2p.cluster.snapshots import SnapshotStore
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
+from flamenco_p2p.common.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.events import StateHashAgreed
 from flamenco_p2p.raft import voter_selection
 from flamenco_p2p.store.reads.farm import ReaderLock

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.cluster.persistence import writer as writer_module
+from flamenco_p2p.common.errors import NotManager, ProgramTooOld
 from flamenco_p2p.farm import decisions as d
-from flamenco_p2p.farm.errors import NotManager, ProgramTooOld
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import voter_selection
 from flamenco_p2p.raft.types import NEVER_VOTES

@@ -10,16 +10,16 @@ from flamenco_p2p import clock
 from flamenco_p2p.cluster.persistence.writer import disk_full
 from flamenco_p2p.cluster.replication import pending as proposals_module
 from flamenco_p2p.cluster.replication.pending import Proposals
-from flamenco_p2p.farm import decisions as d
-from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.decisions import Applied
-from flamenco_p2p.farm.errors import (
+from flamenco_p2p.common.errors import (
     InternalError,
     NotManager,
     TemporarilyUnavailable,
     TooLarge,
     Unknown,
 )
+from flamenco_p2p.farm import decisions as d
+from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.decisions import Applied
 from flamenco_p2p.farm.ids import NodeId, RequestId
 from flamenco_p2p.raft.effects import Propose, Proposed
 from flamenco_p2p.raft.messages import MAX_MESSAGE_BYTES

@@ -15,16 +15,16 @@ from flamenco_p2p.cluster.persistence import writer as writer_module
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
 from flamenco_p2p.cluster.persistence.recovery import RAFT_DB, WRITE_FAILED_MARK
 from flamenco_p2p.cluster.replication import pending as proposals_module
-from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.decisions import RaiseLevel
-from flamenco_p2p.farm.errors import (
+from flamenco_p2p.common.errors import (
     Conflict,
     InternalError,
     NodeRestarting,
     TemporarilyUnavailable,
     Unknown,
 )
+from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.activity import Cause
+from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.ids import NodeId, RequestId
 from flamenco_p2p.farm.levels import TYPED_FIELDS

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.cluster.persistence import writer as writer_module
+from flamenco_p2p.common.errors import NotManager, TemporarilyUnavailable
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import NotManager, TemporarilyUnavailable
 from flamenco_p2p.farm.ids import JobId, RequestId
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import leadership, voter_selection

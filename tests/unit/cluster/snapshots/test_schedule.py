@@ -13,7 +13,7 @@ import pytest
 from flamenco_p2p.cluster import snapshots
 from flamenco_p2p.cluster.persistence.recovery import SNAPSHOT_FOLDER
 from flamenco_p2p.cluster.snapshots import SnapshotSchedule, SnapshotStore
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
+from flamenco_p2p.common.errors import TemporarilyUnavailable
 from flamenco_p2p.raft.types import GenerationId
 from tests.unit.api.peer_routes import GID, Shelf, connected
 from tests.unit.cluster.replicas import Member, alone, node_id

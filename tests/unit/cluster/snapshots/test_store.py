@@ -8,7 +8,7 @@ import pytest
 
 from flamenco_p2p.cluster.persistence.recovery import SNAPSHOT_FOLDER
 from flamenco_p2p.cluster.snapshots import SnapshotStore
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
+from flamenco_p2p.common.errors import TemporarilyUnavailable
 from flamenco_p2p.raft.types import GenerationId
 from flamenco_p2p.store.reads.farm import ReaderLock
 from tests.unit.cluster.replicas import Member, alone

@@ -10,9 +10,9 @@ import pytest
 from msgspec.structs import replace
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.decisions import ChangeAccess, ForgetRequests
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.hooks import Hook
 from flamenco_p2p.farm.ids import NodeId, TagId, WorkerId, format_id
 from flamenco_p2p.farm.workers import TEMPORARY_MARK

@@ -12,13 +12,13 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from flamenco_p2p.farm.errors import FarmError
+from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.common.results import file_operations
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import Workspaces, put_manifest
 from flamenco_p2p.files.output_folder import deliver_file
-from flamenco_p2p.in_blender.results import file_operations
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 from tests.support.failing_calls import ACTS, where_calls_fail

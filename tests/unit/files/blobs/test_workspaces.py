@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.common.machine.own_folders import delete_tree
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.files.blobs import staging, workspaces
 from flamenco_p2p.files.blobs.staging import StorageFull
@@ -18,7 +19,6 @@ from flamenco_p2p.files.blobs.store import BlobStore
 from flamenco_p2p.files.blobs.workspaces import InputMissing, Workspaces, put_manifest
 from flamenco_p2p.rules.files.transfer_mode import for_windows
 from flamenco_p2p.system.disk import delete_file
-from flamenco_p2p.system.own_folders import delete_tree
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
 
 pytestmark = pytest.mark.on_windows

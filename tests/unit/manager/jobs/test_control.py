@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.manager.jobs import control

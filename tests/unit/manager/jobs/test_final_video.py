@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, FarmError
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import Conflict, FarmError
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_views import JobView
 from flamenco_p2p.farm.levels import FINAL_VIDEOS

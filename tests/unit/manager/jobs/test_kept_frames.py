@@ -6,13 +6,13 @@ import pytest
 from msgspec import structs
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.notices import warnings
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.jobs import Job, JobSpec
 from flamenco_p2p.farm.kept import FrameFiles, Keep
 from flamenco_p2p.farm.levels import KEPT_FRAMES
-from flamenco_p2p.farm.notices import warnings
 from flamenco_p2p.manager.jobs import control
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
 from flamenco_p2p.store.tables import newest_level

@@ -14,11 +14,11 @@ from pathlib import Path
 from typing import Any, Final, cast
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import Applied
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import RequestId, TagId, TaskKey
 from flamenco_p2p.farm.jobs import JobEdit
 from flamenco_p2p.farm.journal import Requester

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.devices import DeviceNeed, RenderDevices
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.jobs import Assignment, Overrides

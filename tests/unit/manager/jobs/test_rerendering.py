@@ -12,11 +12,11 @@ import pytest
 
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.persistence.recovery import RAFT_DB
+from flamenco_p2p.common.errors import NotManager, Refused, TooLarge
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import Applied
-from flamenco_p2p.farm.errors import NotManager, Refused, TooLarge
 from flamenco_p2p.farm.ids import JobId, RequestId
 from flamenco_p2p.farm.jobs import JobSpec
 from flamenco_p2p.farm.levels import ROLES

@@ -11,11 +11,11 @@ import msgspec
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, Refused
 from flamenco_p2p.compiler.job_compiler import CompiledJob, JobCompiler
 from flamenco_p2p.compiler.messages import CompileRequest
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, RenderDevices
-from flamenco_p2p.farm.errors import Conflict, Refused
 from flamenco_p2p.farm.ids import JobId, TagId, format_id, new_job_id
 from flamenco_p2p.farm.jobs import BlenderNeed, JobSpec
 from flamenco_p2p.farm.workers import InstalledBlender

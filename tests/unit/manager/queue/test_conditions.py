@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.job_reports import Code, JobSummary
 from flamenco_p2p.farm.jobs import Assignment, ConditionsChange, JobDependency

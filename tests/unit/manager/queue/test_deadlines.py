@@ -14,10 +14,10 @@ from blender_addon.core.answers import read_job
 from blender_addon.core.watch import has_stopped
 from flamenco_p2p import clock
 from flamenco_p2p.bundled_files import bundled_folder
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.farm.deadlines import PROBE_TASKS, Deadline, DeadlineOutlook, DeadlineState
 from flamenco_p2p.farm.decisions import SetSleepSchedule, SetWorkerStatus
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import RequeueTasks, SetConditions
 from flamenco_p2p.farm.job_reports import JobSummary

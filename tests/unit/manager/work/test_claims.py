@@ -10,7 +10,7 @@ from random import Random
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.farm.errors import Conflict
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm.ids import AttemptId, WorkerId
 from flamenco_p2p.farm.job_decisions import HandBackTasks
 from flamenco_p2p.farm.jobs import Assignment

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.devices import (
     DENOISER,
@@ -14,7 +15,6 @@ from flamenco_p2p.farm.devices import (
     GraphicsCard,
     RenderDevices,
 )
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code, RepairKind
 from flamenco_p2p.farm.jobs import Assignment

@@ -8,8 +8,8 @@ import msgspec
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.decisions import AnyDecision, Applied, SignOnWorker
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import NodeId, RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.job_reports import Code

@@ -11,13 +11,13 @@ from PIL import Image
 
 from flamenco_p2p import clock
 from flamenco_p2p.api.workers import _assignment_response
+from flamenco_p2p.common.notices import causes
 from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.files import Blob, Checkout, OutputFile
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.job_decisions import HandBackTasks
 from flamenco_p2p.farm.job_reports import WorkerCode
 from flamenco_p2p.farm.jobs import Assignment, FrameProgress
-from flamenco_p2p.farm.notices import causes
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Availability, Takes
 from flamenco_p2p.files.artifacts.previews import format_look

@@ -8,8 +8,8 @@ import pytest
 from msgspec import UNSET
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.ids import JobId, WorkerId, format_id
 from flamenco_p2p.farm.job_reports import Preparation, SpeedUp
 from flamenco_p2p.farm.jobs import Assignment

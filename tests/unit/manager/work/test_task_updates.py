@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.common.errors import Conflict
+from flamenco_p2p.common.notices import said
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.completion import TaskTimes
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.events import TaskChanged
 from flamenco_p2p.farm.files import ReturnCause
 from flamenco_p2p.farm.ids import TaskKey, format_id
 from flamenco_p2p.farm.levels import LAST_WRITE_WINS
-from flamenco_p2p.farm.notices import said
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.wire.tasks import TaskUpdate

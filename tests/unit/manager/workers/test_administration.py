@@ -7,10 +7,10 @@ import asyncio
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, NotAllowed, Outdated, Unfitting, Unknown
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.decisions import SignOnWorker
-from flamenco_p2p.farm.errors import Conflict, NotAllowed, Outdated, Unfitting, Unknown
 from flamenco_p2p.farm.ids import NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import WorkerStatus

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Conflict, NotManager, Unknown
 from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.errors import Conflict, NotManager, Unknown
 from flamenco_p2p.farm.events import NodeChanged
 from flamenco_p2p.farm.ids import NodeId, TagId, WorkerId
 from flamenco_p2p.farm.workers import Tag

@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.errors import Refused, Unknown
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm.decisions import SignOnWorker
-from flamenco_p2p.farm.errors import Refused, Unknown
 from flamenco_p2p.farm.events import WorkerChanged
 from flamenco_p2p.farm.ids import TaskKey, WorkerId
 from flamenco_p2p.farm.journal import Requester, requested_by

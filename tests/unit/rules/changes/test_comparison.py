@@ -8,8 +8,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from flamenco_p2p.farm.notices import Notice
-from flamenco_p2p.farm.notices import changes as codes
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.notices import changes as codes
 from flamenco_p2p.rules.changes.comparison import MAIN, compare
 from flamenco_p2p.rules.changes.inventories import FORMAT, KEY, Block, Curve, Inventory, Scene
 

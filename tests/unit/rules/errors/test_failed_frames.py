@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from flamenco_p2p.common.notices import said
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.job_reports import ErrorGroup, Failure
-from flamenco_p2p.farm.notices import said
 from flamenco_p2p.rules.errors import describe_failure, group_errors, tasks_to_describe
 from tests.unit.wire import examples as the
 

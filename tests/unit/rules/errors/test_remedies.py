@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.farm.notices import Notice, errors, said
+from flamenco_p2p.common.notices import Notice, errors, said
 from flamenco_p2p.rules.errors import add_memory_use, join_errors, needs_new_file, remedy_for
 from flamenco_p2p.rules.released_sentences import read_error
 

@@ -3,9 +3,9 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
+from flamenco_p2p.common.check import budget
+from flamenco_p2p.common.notices import Notice, remarks
 from flamenco_p2p.farm.checks import CheckPlan
-from flamenco_p2p.farm.notices import Notice, remarks
-from flamenco_p2p.in_blender.check import budget
 from flamenco_p2p.rules.frames.checks import (
     Doubts,
     check_plan,

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
+from flamenco_p2p.common.frames.frame_grammar import MAX_FRAMES
 from flamenco_p2p.rules.frames.frame_ranges import (
     InvalidFrames,
     count_frames,

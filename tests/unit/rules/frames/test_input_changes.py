@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from flamenco_p2p.in_blender.protocol.frame_inputs import ORDER, InputLine
+from flamenco_p2p.common.protocol.frame_inputs import ORDER, InputLine
 from flamenco_p2p.rules.frames.input_changes import changed_blocks
 
 

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from flamenco_p2p.common.frames.output_files import frame_path
 from flamenco_p2p.rules.frames.blender_arguments import expected_image_paths
-from flamenco_p2p.rules.frames.output_files import frame_path
 
 
 @pytest.mark.parametrize(

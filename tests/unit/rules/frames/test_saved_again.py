@@ -2,8 +2,8 @@
 
 import pytest
 
+from flamenco_p2p.common.protocol import lines
 from flamenco_p2p.farm.completion import OpenedFile
-from flamenco_p2p.in_blender.protocol import lines
 from flamenco_p2p.rules.frames.saved_again import saved_again_notice
 from flamenco_p2p.worker.blender.frame_sources import FrameSources
 

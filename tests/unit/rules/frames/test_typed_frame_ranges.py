@@ -11,9 +11,9 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from blender_addon.core import frames as addon
+from flamenco_p2p.common.frames.frame_grammar import MAX_FRAMES
 from flamenco_p2p.compiler.script_runner import _runtime_sources
 from flamenco_p2p.rules.frames import frame_ranges as farm
-from flamenco_p2p.rules.frames.frame_grammar import MAX_FRAMES
 from tests.support.sweeps import FEWER_EXAMPLES
 
 MEANINGS = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from flamenco_p2p.farm.errors import Unfitting
+from flamenco_p2p.common.errors import Unfitting
 from flamenco_p2p.farm.statuses import JobStatus as J
 from flamenco_p2p.farm.statuses import TaskStatus as T
 from flamenco_p2p.rules.jobs.status import (

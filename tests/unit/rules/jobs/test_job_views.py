@@ -7,6 +7,9 @@ import itertools
 import pytest
 from msgspec.structs import replace
 
+from flamenco_p2p.common.jobs.plain_views import KINDS
+from flamenco_p2p.common.notices import Notice, errors, said
+from flamenco_p2p.common.notices import jobs as codes
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.holds import HoldSummary
@@ -15,14 +18,11 @@ from flamenco_p2p.farm.job_reports import Code, JobState, JobSummary, Reason, Re
 from flamenco_p2p.farm.job_views import ActionKind, JobView, Severity
 from flamenco_p2p.farm.jobs import SetMember, Tally
 from flamenco_p2p.farm.kept import KeptFrames, KeptFrom
-from flamenco_p2p.farm.notices import Notice, errors, said
-from flamenco_p2p.farm.notices import jobs as codes
 from flamenco_p2p.farm.stalls import AwaitedTransfers, LateResults
 from flamenco_p2p.farm.statuses import JobStatus, WorkerStatus
 from flamenco_p2p.rules.jobs.job_sets import ARRIVAL_MS
 from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.rules.jobs.job_views import JobFacts, job_view
-from flamenco_p2p.rules.jobs.plain_views import KINDS
 from flamenco_p2p.rules.jobs.set_views import set_view
 from flamenco_p2p.rules.jobs.waiting_facts import FarmContext, JobWork
 from flamenco_p2p.rules.jobs.waiting_reasons import job_waiting_reasons

@@ -7,11 +7,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import structs
 
+from flamenco_p2p.common.notices import Notice, causes
 from flamenco_p2p.farm import levels
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.job_decisions import AssignTask, HandBackTasks, ProlongAttempt
 from flamenco_p2p.farm.jobs import Attempt, Task
-from flamenco_p2p.farm.notices import Notice, causes
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.rules.jobs.lost_attempts import (
     STRAY_WAIT_MS,

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from flamenco_p2p.common.notices import Notice, errors, said
 from flamenco_p2p.farm.devices import CYCLES, DeviceNeed
 from flamenco_p2p.farm.job_reports import RepairKind
 from flamenco_p2p.farm.jobs import Overrides
-from flamenco_p2p.farm.notices import Notice, errors, said
 from flamenco_p2p.rules.errors import join_errors
 from flamenco_p2p.rules.jobs.repairs import repair_of_failure
 from tests.unit.wire import examples as the

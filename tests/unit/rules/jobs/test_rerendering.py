@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, MAX_TASK_NUMBER
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.tasks import PackedTask

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from flamenco_p2p.common.notices import Notice, errors, said
 from flamenco_p2p.farm.ids import WorkerId
-from flamenco_p2p.farm.notices import Notice, errors, said
 from flamenco_p2p.rules.jobs.retry_policy import (
     FailedTry,
     FailureFacts,

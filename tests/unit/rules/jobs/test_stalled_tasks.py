@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from flamenco_p2p.farm.notices import Notice, errors
+from flamenco_p2p.common.notices import Notice, errors
 from flamenco_p2p.rules.jobs.estimates import (
     TaskDuration,
     run_time_limit,

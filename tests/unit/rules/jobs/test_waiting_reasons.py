@@ -10,12 +10,12 @@ from msgspec import structs
 from msgspec.structs import replace
 
 from flamenco_p2p.api.pages.documents import MANUAL
+from flamenco_p2p.common.notices import said
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
 from flamenco_p2p.farm.ids import JobId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code, Reason, WorkerCode
 from flamenco_p2p.farm.jobs import BlenderNeed, Job, JobSpec, Tally, Task
-from flamenco_p2p.farm.notices import said
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskState, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import (
     InstalledBlender,

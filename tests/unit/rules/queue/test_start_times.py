@@ -7,8 +7,8 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from flamenco_p2p.farm.errors import Refused
-from flamenco_p2p.rules.queue.typed_times import parse_deadline, parse_start_time
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.jobs.typed_times import parse_deadline, parse_start_time
 
 NOW = datetime(2030, 3, 30, 12, 0, 30, tzinfo=ZoneInfo("Europe/Amsterdam"))  # summer time is next
 

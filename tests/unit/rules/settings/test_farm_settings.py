@@ -12,7 +12,8 @@ from hypothesis import strategies as st
 from msgspec import json
 
 from flamenco_p2p import __file__ as package
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.units import MAX_DURATION_MS, format_duration, parse_duration
 from flamenco_p2p.rules.settings.farm_settings import (
     SETTINGS,
     FarmSettings,
@@ -22,7 +23,6 @@ from flamenco_p2p.rules.settings.farm_settings import (
 )
 from flamenco_p2p.rules.settings.validation import SettingKind, shared_storage_problem
 from flamenco_p2p.rules.settings.variables import DEFAULT_VARIABLES, parse_variable, render_variable
-from flamenco_p2p.rules.units import MAX_DURATION_MS, format_duration, parse_duration
 from tests.support.sweeps import FEWER_EXAMPLES
 
 DEFAULTS = FarmSettings()

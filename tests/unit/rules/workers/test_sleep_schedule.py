@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.farm.errors import Refused
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.statuses import WorkerStatus as W
 from flamenco_p2p.farm.workers import SleepSchedule
 from flamenco_p2p.rules.workers.sleep import (

@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 
 import pytest
 
+from flamenco_p2p.common.errors import Conflict, Unknown
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.events import TaskLeaseChanged, TasksReady
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.common.errors import ProgramTooOld, Refused
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import ProgramTooOld, Refused
 from flamenco_p2p.farm.events import SettingsChanged, StateHashAgreed
 from flamenco_p2p.farm.ids import FarmId, NodeId
 from flamenco_p2p.raft.types import MemberId

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
+from flamenco_p2p.common.errors import Conflict, Unfitting, Unknown
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import RaiseLevel
-from flamenco_p2p.farm.errors import Conflict, Unfitting, Unknown
 from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskLeaseChanged
 from flamenco_p2p.farm.ids import JobId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import BlenderNeed

@@ -6,9 +6,9 @@ import sqlite3
 from contextlib import closing
 from functools import partial
 
+from flamenco_p2p.common.errors import Conflict, Unknown
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.deadlines import DeadlineOutlook
-from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.files import Blob, Checkout, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.files import Blob, Checkout, OutputFile
 from flamenco_p2p.farm.ids import AttemptId, JobId, WorkerId
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 from msgspec import structs
 
+from flamenco_p2p.common.errors import Conflict, Unknown
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.completion import Completion, TaskTimes
-from flamenco_p2p.farm.errors import Conflict, Unknown
 from flamenco_p2p.farm.events import TaskChanged, TaskLeaseChanged, TasksReady
 from flamenco_p2p.farm.files import Blob, Checkout, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId, uuid7

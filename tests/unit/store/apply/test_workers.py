@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from flamenco_p2p.common.errors import Conflict, Unfitting, Unknown
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import Conflict, Unfitting, Unknown
 from flamenco_p2p.farm.events import TagChanged, WorkerChanged
 from flamenco_p2p.farm.ids import NodeId, TagId, WorkerId
 from flamenco_p2p.farm.statuses import WorkerStatus as W

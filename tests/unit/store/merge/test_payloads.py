@@ -7,8 +7,8 @@ from collections.abc import Iterator
 import msgspec
 import pytest
 
+from flamenco_p2p.common.errors import InternalError, ProgramTooOld
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import InternalError, ProgramTooOld
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.store.fields import layout
 from flamenco_p2p.store.payloads import (

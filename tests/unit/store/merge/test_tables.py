@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.errors import Conflict
 from flamenco_p2p.farm.events import (
     FarmIdAdded,
     JobChanged,

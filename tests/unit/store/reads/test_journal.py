@@ -6,9 +6,9 @@ from contextlib import closing
 
 import pytest
 
+from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.errors import Refused
 from flamenco_p2p.farm.journal import JournalEntry, Requester
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.rules.journal import Topic

@@ -11,13 +11,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from flamenco_p2p.common.errors import InternalError
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.completion import Completion, KeptSource, TaskTimes
 from flamenco_p2p.farm.deadlines import DeadlineOutlook
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
-from flamenco_p2p.farm.errors import InternalError
 from flamenco_p2p.farm.files import (
     Blob,
     Checkout,

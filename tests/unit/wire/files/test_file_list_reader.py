@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from flamenco_p2p.farm.errors import Refused, TooLarge
+from flamenco_p2p.common.errors import Refused, TooLarge
 from flamenco_p2p.wire.files import uploads
 from flamenco_p2p.wire.files.uploads import (
     FileListReader,

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from flamenco_p2p.common.protocol.devices import plain_name
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
-from flamenco_p2p.in_blender.protocol.devices import plain_name
 from flamenco_p2p.worker.blender.card_use import card_names, with_usable_cards
 from flamenco_p2p.worker.blender.devices import device_choice
 from flamenco_p2p.worker.programs import BlenderProgram, DeviceAnswer, Programs

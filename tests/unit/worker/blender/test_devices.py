@@ -10,9 +10,9 @@ import platformdirs
 import psutil
 import pytest
 
+from flamenco_p2p.common.notices import Notice, errors
+from flamenco_p2p.common.protocol.lines import DEVICES
 from flamenco_p2p.farm.devices import DeviceNeed, Drawing, GraphicsCard, RenderDevices
-from flamenco_p2p.farm.notices import Notice, errors
-from flamenco_p2p.in_blender.protocol.lines import DEVICES
 from flamenco_p2p.system import hardware
 from flamenco_p2p.system.hardware import GraphicsDrivers
 from flamenco_p2p.wire.machines import Graphics

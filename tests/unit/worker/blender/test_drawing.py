@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from msgspec import structs
 
-from flamenco_p2p.in_blender.protocol.lines import DEVICES
+from flamenco_p2p.common.protocol.lines import DEVICES
 from flamenco_p2p.worker.blender import devices
 from flamenco_p2p.worker.blender.drawing import (
     DrawingCard,

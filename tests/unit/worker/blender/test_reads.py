@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.common.protocol.lines import OBSERVED
 from flamenco_p2p.farm.files import TaskFolders
-from flamenco_p2p.in_blender.protocol.lines import OBSERVED
 from flamenco_p2p.rules.files.origins import Origins
 from flamenco_p2p.submit.blend.searches import changed_reads
 from flamenco_p2p.worker.blender.reads import MAX_READS, ObservedReads

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from flamenco_p2p.common.units import format_duration
 from flamenco_p2p.farm.files import TaskFolders
-from flamenco_p2p.rules.units import format_duration
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.context import Parameters, format_value, quote
 from tests.unit.worker.recording_context import RecordingContext

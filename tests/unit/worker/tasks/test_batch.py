@@ -8,10 +8,10 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from flamenco_p2p.client.answers import AssignedTask
+from flamenco_p2p.common.notices import said
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.jobs import FrameProgress
-from flamenco_p2p.farm.notices import said
 from flamenco_p2p.rules.frames.batches import MOST_FRAMES
 from flamenco_p2p.wire.tasks import BatchTask
 from flamenco_p2p.worker.commands import CommandFailed

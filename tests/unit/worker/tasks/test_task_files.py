@@ -12,7 +12,8 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.client.answers import AssignedTask, Command, ContentName
 from flamenco_p2p.client.worker_client import WorkerClient
-from flamenco_p2p.farm.errors import FarmError, Refused, TemporarilyUnavailable
+from flamenco_p2p.common.errors import FarmError, Refused, TemporarilyUnavailable
+from flamenco_p2p.common.notices import said
 from flamenco_p2p.farm.files import (
     Blob,
     OutputFile,
@@ -22,7 +23,6 @@ from flamenco_p2p.farm.files import (
     TaskFolders,
 )
 from flamenco_p2p.farm.ids import TaskKey, format_id, format_task_id
-from flamenco_p2p.farm.notices import said
 from flamenco_p2p.rules.released_sentences import read_return_cause
 from flamenco_p2p.system import drives
 from flamenco_p2p.transfers.disk_cache import DiskShareFull

@@ -12,9 +12,9 @@ from typing import Final
 
 from zstandard import ZstdError
 
-from flamenco_p2p.farm.notices import Notice
-from flamenco_p2p.farm.notices import changes as codes
-from flamenco_p2p.in_blender.submission.stored_variants import TEXT_NAME
+from flamenco_p2p.common.jobs.stored_variants import TEXT_NAME
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.notices import changes as codes
 from flamenco_p2p.rules.changes import inventories
 from flamenco_p2p.rules.changes.inventories import Block, Curve, Inventory, Scene
 from flamenco_p2p.submit.blend.inventory import limits, pieces

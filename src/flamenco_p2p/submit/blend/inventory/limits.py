@@ -10,10 +10,10 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from flamenco_p2p.farm.notices import Notice
-from flamenco_p2p.farm.notices import changes as codes
-from flamenco_p2p.in_blender.tables import timeless_types, zone_nodes
-from flamenco_p2p.in_blender.tables.engines import BUILT_IN_ENGINES, NEWEST_DENOISER
+from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.notices import changes as codes
+from flamenco_p2p.common.tables import timeless_types, zone_nodes
+from flamenco_p2p.common.tables.engines import BUILT_IN_ENGINES, NEWEST_DENOISER
 from flamenco_p2p.rules.changes.inventories import REACHING, RELIED_ON, without_names
 from flamenco_p2p.submit.blend.inventory.animation import PLAIN_PROPERTIES, Channel, channel
 from flamenco_p2p.submit.blend.inventory.pieces import DataBlock, File, Piece

@@ -11,8 +11,8 @@ import pytest
 
 import flamenco_p2p.cluster.service
 from flamenco_p2p.cluster.replication.replica import Replica
+from flamenco_p2p.common.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.decisions import AnyDecision, Applied
-from flamenco_p2p.farm.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.ids import RequestId
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import V3, Answer, Farm, Worker

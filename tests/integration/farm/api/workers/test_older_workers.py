@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from flamenco_p2p import __version__
-from flamenco_p2p.in_blender.results.marks import set_output_mark
-from flamenco_p2p.in_blender.results.writer import Writer
+from flamenco_p2p.common.results.marks import set_output_mark
+from flamenco_p2p.common.results.writer import Writer
 from tests.integration.farm.api.requests import Farm, Worker
 from tests.support.hanging_drive import hanging
 

@@ -1,0 +1,1 @@
+"""How many reused pictures are checked, and which differences count."""

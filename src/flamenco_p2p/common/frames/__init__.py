@@ -1,0 +1,1 @@
+"""Frame ranges, the keys of frames, and the names of their files."""

@@ -1,0 +1,1 @@
+"""Describing, submitting and following jobs."""

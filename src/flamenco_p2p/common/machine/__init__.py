@@ -1,0 +1,1 @@
+"""Where this program keeps its files on a machine, and how its node is found."""

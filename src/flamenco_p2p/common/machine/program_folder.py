@@ -1,0 +1,83 @@
+"""Tells which version an unpacked program is, and how it starts. All functions block."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from pathlib import Path
+
+from ..versions import Rank, version_key
+
+INSTALL_COMMAND = "install-unpacked"
+DOWNLOADS = "flamenco-p2p-*-*-*"
+"""A program keeps its download for other machines. Add-ons of 0.3.0 read the version from it."""
+COMMITTED_FILE = "committed.txt"
+PYTHON_FILE = "packages-for.txt"  # it names the Python for which an update has packages
+LINUX_START = "bin/flamenco-p2p"
+
+_STARTS = (
+    LINUX_START,
+    "python/python.exe",
+    "flamenco-p2p/python/python.exe",
+    "Render Farm.app/Contents/MacOS/flamenco-p2p",
+)
+_PACKAGES = (
+    "flamenco_p2p",  # an update from a neighbour has no Python
+    "lib/python*/site-packages/flamenco_p2p",
+    "python/packages/flamenco_p2p",
+    "flamenco-p2p/python/packages/flamenco_p2p",
+    "Render Farm.app/Contents/Resources/packages/flamenco_p2p",
+)
+
+
+class Staging:
+    """The installer's folder beside a program. While `ready` exists, `program` counts instead."""
+
+    def __init__(self, place: Path) -> None:
+        self.folder = place.with_name(f"{place.name}.new")
+        self.program = self.folder / "files"
+        self.ready = self.folder / "ready"
+
+
+def start_file(folder: Path) -> Path | None:
+    """Return the file that starts the program in a folder; None if there is none."""
+    return next((folder / path for path in _STARTS if (folder / path).is_file()), None)
+
+
+def start_command(folder: Path) -> tuple[str, ...]:
+    """Return the command that starts the program in a folder; nothing if there is none."""
+    if (start := start_file(folder)) is None:
+        return ()
+    return (str(start), "-P", "-m", "flamenco_p2p.cli") if start.suffix == ".exe" else (str(start),)
+
+
+def programs_in(folder: Path) -> list[Path]:
+    """Return the versions that lie side by side in a folder."""
+    return sorted(filter(start_file, folder.glob("*")))
+
+
+def package_in(folder: Path) -> Path | None:
+    return next((path for pattern in _PACKAGES for path in folder.glob(pattern)), None)
+
+
+def download_version(download: Path) -> str:
+    return download.name.split("-")[2]
+
+
+def version_in(package: Path) -> str:
+    """Return the version of a package without importing it; "" if it cannot be read."""
+    with suppress(OSError, ValueError):
+        return (package / "_version.py").read_text("utf-8").rpartition("=")[2].strip(" '\"\n")
+    return ""
+
+
+def rank_of(folder: Path) -> Rank:
+    """Return the rank of the program in a folder; the lowest rank if there is none."""
+    if (staging := Staging(folder)).ready.exists():
+        folder = staging.program
+    # The download's name tells the version of a program that has lost files.
+    version, committed_s = next(map(download_version, folder.glob(DOWNLOADS)), ""), 0
+    if (package := package_in(folder)) is not None:
+        version = version_in(package) or version
+        with suppress(OSError, ValueError):
+            committed_s = int((package / COMMITTED_FILE).read_text("ascii"))
+    return version_key(version), committed_s

@@ -1,0 +1,55 @@
+"""What keeps other machines away from this one, and where they get in."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from .table import row
+
+_MISSING = "connections#a-machine-does-not-show-up"
+_TRUST = "connections#use-the-farm-on-another-network"
+
+FOREIGN_NETWORK: Final = row(
+    "foreign-network",
+    "Protected from strangers on {adapter}",
+    "Nothing is wrong: your jobs and your own machines work here as usual. The farm does not trust "
+    "{networks}, so it keeps strangers on it out.{why}",
+    "In a café or a hotel, leave it so. On your own network, press “Trust This Network” or run "
+    "`flamenco-p2p home` to let new machines in.",
+    _TRUST,
+)
+AMBIGUOUS_NETWORK: Final = (
+    " No router identifies this network, so even if you trust it, it stays open only while another "
+    "machine of the farm is on it."
+)
+FIRST_NETWORK: Final = row(
+    "first-network",
+    "Open to everybody on {adapter}",
+    "The farm trusts {networks}, as it was first started here. Everybody on it can see the jobs, "
+    "and run programs on your machines.",
+    "If this is not your own network, press “Stop trusting” or run `flamenco-p2p home --undo`. "
+    "Else press “It is mine” or run `flamenco-p2p home`.",
+    _TRUST,
+)
+FIREWALL_BLOCKS: Final = row(
+    "firewall-blocks",
+    "The firewall keeps other machines out",
+    "This machine's firewall ({kind}) blocks connections from other machines.",
+    "{remedy}",
+    _MISSING,
+)
+FIREWALL_MAY_BLOCK: Final = row(
+    "firewall-may-block",
+    "The firewall may keep others out",
+    "No other machine answers. If one is on, this machine's firewall ({kind}) may block it.",
+    "{remedy}",
+    _MISSING,
+)
+NO_LOCAL_NETWORK: Final = row(
+    "no-local-network",
+    "Allow “Local Network” in macOS",
+    "Without the permission “Local Network”, macOS keeps this machine from finding the others.",
+    "In System Settings > Privacy & Security > Local Network, switch on “Render Farm” or "
+    "“Python”, or “Blender” if the add-on starts the node. Then start the node again.",
+    _MISSING,
+)
