@@ -32,8 +32,6 @@ _PLAIN_IN_VIEW = (
 Json = Mapping[str, Any]
 T = TypeVar("T")
 
-PERSISTENT_DATA = "render.use_persistent_data"
-
 
 @dataclass(frozen=True)
 class Worker:
@@ -200,8 +198,6 @@ class Job:
     # The frames arrive in this folder. Empty if it is unknown or on another machine.
     folder: str = ""
     picture: Picture | None = None
-    # How many times as fast it renders with Persistent Data; 0 if that is unknown.
-    speed_up: float = 0.0
     in_folder: FolderContents = FolderContents()
     unchecked: str = ""  # This sentence says why the job's files could not be checked for changes.
     # True if the farm has copied the job's files. False if they are in a shared folder, where
@@ -456,7 +452,6 @@ def read_job(raw: Json) -> Job:
         left_s=eta.get("likely_s"),
         frame_done=float((raw.get("frame") or {}).get("done") or 0),
         deadline=_read_deadline(summary.get("deadline") or {}),
-        speed_up=float((summary.get("speed_up") or {}).get("factor") or 0),
         has_copies=bool(raw.get("storage")),
         listed=(raw,),
     )

@@ -7,6 +7,8 @@ from pathlib import PurePath
 import bpy
 from bpy.props import BoolProperty, EnumProperty, IntProperty, StringProperty
 
+from flamenco_p2p.common.jobs.scene_warnings import GPU_DENOISING_OVERRIDE
+
 from ..core.errors import FarmError, RequestRefused
 from ..core.farm_client import FarmClient
 from ..core.formatting import (
@@ -362,23 +364,20 @@ class FLAMENCO_P2P_OT_choose_samples(bpy.types.Operator):
         return _change_job(self, FarmClient.act, "conditions", alone=True, done_by="")
 
 
-class FLAMENCO_P2P_OT_use_persistent_data(bpy.types.Operator):
+class FLAMENCO_P2P_OT_denoise_on_gpu(bpy.types.Operator):
     """Switch this on in the scene, and for the rest of its job"""
 
-    bl_idname = "flamenco_p2p.use_persistent_data"
-    bl_label = "Use Faster Setting"
+    bl_idname = "flamenco_p2p.denoise_on_gpu"
+    bl_label = "Denoise on GPU"
     bl_options = {"REGISTER", "UNDO", "INTERNAL"}
 
     job: StringProperty(options={"HIDDEN"})
-    setting: StringProperty(default="render.use_persistent_data", options={"HIDDEN", "SKIP_SAVE"})
 
     def execute(self, context):
-        setting = self.setting
-        owner, _, name = setting.partition(".")
-        setattr(getattr(context.scene, owner), name, True)
+        context.scene.cycles.denoising_use_gpu = True
         job = session().watch.view.job(self.job)
         if job is not None and not job.has_ended:
-            _change_job(self, lambda client, job_id: client.switch_on(job_id, setting))
+            _change_job(self, FarmClient.switch_on, GPU_DENOISING_OVERRIDE)
         return {"FINISHED"}
 
 

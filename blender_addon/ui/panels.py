@@ -2,17 +2,15 @@
 
 import textwrap
 import time
-from operator import attrgetter
 from pathlib import Path
 
 import bpy
 from bpy.props import StringProperty
 
 from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE
-from flamenco_p2p.common.jobs.scene_warnings import GPU_DENOISING_KIND, GPU_DENOISING_OVERRIDE
+from flamenco_p2p.common.jobs.scene_warnings import GPU_DENOISING_KIND
 from flamenco_p2p.in_blender.devices.device_choice import wants_card
 
-from ..core.answers import PERSISTENT_DATA
 from ..core.errors import FarmError
 from ..core.formatting import clock_text, counted, short_text, submission_text
 from ..core.frames import count_frames
@@ -100,7 +98,7 @@ def draw(layout, width, scene):
         left_out = ("submission", "remark") if is_told else ()
         draw_main(layout.box().column(align=True), width, with_edits(job), left_out)
     farm.draw(layout, width, view)
-    _draw_speed_up(layout, width, scene, view.jobs)
+    _draw_gpu_denoising(layout, width, scene, view.jobs)
     # Frames that the old job still renders would mix with the new job's, so offer to cancel it.
     if (old := superseded_job(view.jobs)) is not None:
         sentence = f"{view.jobs[0].title} includes all frames of {old.title}"
@@ -241,26 +239,21 @@ def _draw_finding(layout, width, finding, icon):
     return row
 
 
-def _draw_speed_up(layout, width, scene, jobs):
-    """Offer faster settings for the scene and its newest job, until the scene has them."""
-    if scene.render.engine != "CYCLES":
+def _draw_gpu_denoising(layout, width, scene, jobs):
+    """Offer Denoise on GPU for the scene and its newest job, until the scene has it."""
+    if scene.render.engine != "CYCLES" or not (wants_card(scene) and scene.cycles.use_denoising):
         return
-    job = newest_job(jobs, bpy.data.filepath, scene.name)
-
-    def offer(setting, sentence, button, details=""):
-        if not attrgetter(setting)(scene):
-            arguments = {"job": job.id if job else "", "setting": setting}
-            operator = "flamenco_p2p.use_persistent_data"
-            finding = Finding(sentence, button, operator, arguments, details=details)
-            _draw_finding(layout, width, finding, "INFO")
-
-    if job and job.speed_up:
-        sentence = f"About {job.speed_up:g} times as fast with Persistent Data"
-        offer(PERSISTENT_DATA, sentence, "Use It")
     for one in saved_file.problems:
-        if one.kind == GPU_DENOISING_KIND and wants_card(scene) and scene.cycles.use_denoising:
-            details = f"{one.sentence} {one.remedy}"
-            offer(GPU_DENOISING_OVERRIDE, one.short_sentence, "Denoise on GPU", details)
+        if one.kind == GPU_DENOISING_KIND and not scene.cycles.denoising_use_gpu:
+            job = newest_job(jobs, bpy.data.filepath, scene.name)
+            finding = Finding(
+                one.short_sentence,
+                "Denoise on GPU",
+                "flamenco_p2p.denoise_on_gpu",
+                {"job": job.id if job else ""},
+                details=f"{one.sentence} {one.remedy}",
+            )
+            _draw_finding(layout, width, finding, "INFO")
 
 
 class FLAMENCO_P2P_PT_jobs(Subpanel, bpy.types.Panel):

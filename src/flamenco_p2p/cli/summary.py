@@ -40,7 +40,6 @@ _COMMANDS: Final = {
     ActionKind.RENDER_FRAMES: "To render that again: flamenco-p2p frames {job} {value}",
     ActionKind.FETCH_MISSING: "To fetch what is missing: flamenco-p2p revert {job}",
     ActionKind.SWITCH_ON: "To use it for the rest: flamenco-p2p override {job} {value}=true",
-    ActionKind.SWITCH_OFF: "To switch it off: flamenco-p2p override {job} {value}=false",
 }
 _STATUSES_OF: Final = {
     JobState.SUBMITTING: (JobStatus.UNDER_CONSTRUCTION,),

@@ -78,7 +78,6 @@ class AssignedTask(msgspec.Struct, frozen=True):
 
     `checkout`: the list of the job's files, if the farm copies them. `is_own`: the job belongs to
     the person at the worker's machine. `batch`: tasks that the worker may render together with it.
-    `compared_frames`: the task is not rendered; see `worker/tasks/purposes`.
     """
 
     uuid: str
@@ -96,7 +95,6 @@ class AssignedTask(msgspec.Struct, frozen=True):
     checkout: ContentName | None = None
     is_own: bool = True
     batch: list[BatchTask] = []
-    compared_frames: tuple[int, int] | None = None
     holds: HoldOrder | None = None
     raw_passes: PassOrder | None = None
     kept_scene: SceneOrder | None = None

@@ -50,17 +50,6 @@ class Repair(Struct, frozen=True, kw_only=True):
     label: str
 
 
-class Preparation(Struct, frozen=True, kw_only=True):
-    """How much of a frame's time passed before Cycles' first sample, without Persistent Data.
-
-    `is_first`: it was the first frame of its Blender.
-    """
-
-    preparing_s: Annotated[float, Meta(ge=0, le=1e9)]
-    frame_s: Annotated[float, Meta(ge=0, le=1e9)]
-    is_first: bool = False
-
-
 class BlenderCosts(Struct, frozen=True, omit_defaults=True):
     """What one Blender has measured for one job, in seconds; 0 is unknown.
 
@@ -88,17 +77,6 @@ class JumpCost(Struct, frozen=True):
     restart_s: _Seconds
 
 
-class SpeedUp(Struct, frozen=True, kw_only=True):
-    """About how many times as fast a job is with a setting; 0: it changes the pixels.
-
-    `is_used`: by an override.
-    """
-
-    factor: float
-    sentence: str
-    is_used: bool
-
-
 class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A job's state, how many of its parts are done, and how many machines work on it.
 
@@ -108,13 +86,12 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     stopped before all its tasks were tried, with a remedy. `can_retry`: what failed may be tried
     again without submitting another file. `failure`: in one sentence, why the job has failed, or
     why it waits until somebody does something. `repair`: what removes the cause. `needs_attention`:
-    nobody has dismissed this, and no later job of the same file is done. `speed_up`: what
-    Persistent Data gains, if a frame had the same pixels with it. `waits_for`: other jobs or a
-    time, in a sentence; `is_held_up`: these will not end by themselves. `holds_up`: the jobs that
-    wait for this one in vain, in a sentence. `version`: its number among the jobs of its shot, if
-    there were several; `scene`: its scene, if they render several; `origin`: what tells it from a
-    job with the same number; `shot`: the name of its shot, if that is not its own. `is_test`: its
-    test frames are being rendered. `warnings`: how many it had at its submission.
+    nobody has dismissed this, and no later job of the same file is done. `waits_for`: other jobs
+    or a time, in a sentence; `is_held_up`: these will not end by themselves. `holds_up`: the jobs
+    that wait for this one in vain, in a sentence. `version`: its number among the jobs of its shot,
+    if there were several; `scene`: its scene, if they render several; `origin`: what tells it from
+    a job with the same number; `shot`: the name of its shot, if that is not its own. `is_test`:
+    its test frames are being rendered. `warnings`: how many it had at its submission.
     `has_deleted_tag`: only machines that had it render the job.
     """
 
@@ -130,7 +107,6 @@ class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     failure: str = ""
     repair: Repair | None = None
     needs_attention: bool = False
-    speed_up: SpeedUp | None = None
     waits_for: str = ""
     is_held_up: bool = False
     holds_up: str = ""

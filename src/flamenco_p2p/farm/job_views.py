@@ -53,7 +53,6 @@ class ActionKind(StrEnum):
     REMOVE_DEADLINE = "remove-deadline"
     RENDER_FRAMES = "render-frames"  # value: which
     SWITCH_ON = "switch-on"  # value: an override
-    SWITCH_OFF = "switch-off"
     SET_PRIORITY = "set-priority"  # value: the new one
     START_NOW = "start-now"
     PAUSE = "pause"

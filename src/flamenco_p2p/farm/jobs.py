@@ -424,8 +424,7 @@ class Assignment(Struct, frozen=True, kw_only=True):
     `outputs_stale`: files that the task made before it was requeued. `from_scratch`: the task was
     added to the job later, so that all files in the place of its frames are older. `checkout`: as
     in the job; its outputs begin in an empty folder, so that no file is stale. `batch`: the
-    tasks that are reserved to be rendered with it. `compared_frames`: the task is not rendered; the
-    last of these frames is compared with and without Persistent Data.
+    tasks that are reserved to be rendered with it.
     """
 
     task: TaskKey
@@ -447,7 +446,6 @@ class Assignment(Struct, frozen=True, kw_only=True):
     from_scratch: bool = False
     checkout: Checkout | None = None
     batch: tuple[BatchTask, ...] = ()
-    compared_frames: tuple[int, int] | None = None
 
     @classmethod
     def with_copied_files(

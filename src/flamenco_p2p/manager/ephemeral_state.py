@@ -56,7 +56,6 @@ class _Sent:
     seen: dict[WorkerId, int] = field(default_factory=dict)
     leases: dict[AttemptId, LeaseProgress] = field(default_factory=dict)
     availability: dict[WorkerId, Availability] = field(default_factory=dict)
-    gains: dict[str, float] = field(default_factory=dict)
     thumbnails: tuple[events.ThumbnailStored, ...] = ()
 
 
@@ -151,11 +150,9 @@ class EphemeralState(ManagerPart):
         thumbnails = (*self._thumbnails_to_resend, *self._thumbnails)
         self._sent.thumbnails = (*self._sent.thumbnails, *self._thumbnails)[-MAX_THUMBNAILS:]
         self._thumbnails_to_resend, self._thumbnails = (), []
-        gains = {} if self._live_state.gains == self._sent.gains else self._live_state.gains
-        self._sent.gains = self._live_state.gains
         status, absent = self._housekeeping.status, dict(self._live_state.absent)
         if (
-            not (leases or seen or logged or rendered or thumbnails or availability or gains)
+            not (leases or seen or logged or rendered or thumbnails or availability)
             and not stalls
             and status is self._sent.status
             and absent == self._sent_absent
@@ -171,7 +168,6 @@ class EphemeralState(ManagerPart):
                 rendered,
                 thumbnails,
                 tuple(availability),
-                gains=gains,
                 absent=absent,
                 stalls=stalls,
             )
@@ -207,7 +203,6 @@ class EphemeralState(ManagerPart):
             present = read_availability(sent)
             if self._live_state.update_availability(worker, present, clock.now_ms()):
                 self._bus.publish([events.AvailabilityChanged(worker=worker)])
-        self._bus.publish(self._live_state.add_gains(message.gains))
         self._bus.publish(
             (*message.logged, *message.rendered, *message.thumbnails, *message.stalls)
         )

@@ -48,7 +48,6 @@ from flamenco_p2p.rules.jobs.job_views import JobFacts
 from flamenco_p2p.rules.jobs.repairs import Obstacle, obstacle
 from flamenco_p2p.rules.jobs.scheduling import can_work_on, is_schedulable
 from flamenco_p2p.rules.jobs.shots import shot_version
-from flamenco_p2p.rules.jobs.speed_ups import scene_key, with_speed_up
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.waiting_reasons import status_reason
 from flamenco_p2p.rules.queue.deadlines import with_deadline
@@ -60,7 +59,6 @@ from flamenco_p2p.store.reads.lists import Lists
 
 WORK_AVAILABLE = "work"
 FAILURES_SHOWN_MS: Final = 24 * 3600 * 1000
-MAX_GAINS: Final = 50
 MAX_DEPARTED: Final = 1000
 MAX_LEFT_EARLY: Final = 200
 MAX_PAST_TRANSFERS: Final = 200
@@ -103,9 +101,6 @@ class LiveState:
         self.awaited_transfers: Mapping[JobId, AwaitedTransfers] = {}
         # These jobs have lately stopped waiting for transfers.
         self.past_transfers = deque[JobId](maxlen=MAX_PAST_TRANSFERS)
-        # This holds how much time a faster render setting was measured to save in a scene. The keys
-        # come from `scene_key`, and the oldest entry is first.
-        self.gains: dict[str, float] = {}
         # This counts the jobs by their state, as if no worker were at work on them.
         self._states = Counter[JobState]()
         # This holds when each failed job that still needs attention has ended.
@@ -292,7 +287,6 @@ class LiveState:
             current = self.without_deleted_tag(self.with_current_steps(job))
             machines = len(at_work.get(job.id, ()))
             summary = job_summary(current, machines, self._obstacle(current, machines))
-            summary = with_speed_up(summary, current, self.gains)
             if version := self.versions.number(job.id):
                 scene, origin = self.versions.scene(job.id), self.versions.origin(job.id)
                 summary = structs.replace(
@@ -376,14 +370,6 @@ class LiveState:
         is_new = self.availability.get(worker) != present
         self.availability[worker] = present
         return is_new
-
-    def add_gains(self, gains: Mapping[str, float]) -> list[events.Event]:
-        """Note how much time faster render settings save; return events for the affected jobs."""
-        new = {scene: gain for scene, gain in gains.items() if self.gains.get(scene) != gain}
-        if not new:
-            return []
-        self.gains = dict([*(self.gains | new).items()][-MAX_GAINS:])
-        return [events.JobChanged(job=job) for job in self.jobs.values() if scene_key(job) in new]
 
     def reset_timeouts(self, now_ms: int) -> None:
         self.seen_ms = dict.fromkeys(self.workers, now_ms)

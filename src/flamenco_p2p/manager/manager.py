@@ -48,7 +48,6 @@ from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.queue.pause_tasks import PauseTasks
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.state_sync import StateSync
-from flamenco_p2p.manager.work.comparisons import Comparisons
 from flamenco_p2p.manager.work.dispatch import Dispatch
 from flamenco_p2p.manager.work.failures import Failures
 from flamenco_p2p.manager.work.file_protection import FileProtection, ProtectionStandIn
@@ -235,8 +234,7 @@ class Management:
         # on with those tasks. Its entries end by events or by their timers.
         claims = self.live_state.claims
         claims.put_back, claims.extra_changed = manager.ready_tasks.put_back, self._use.show_extra
-        # Second attempts and tests of faster settings end, as only the former manager could use
-        # their results.
+        # Second attempts end, as only the former manager could use their results.
         for extra in list(claims.extras.values()):
             claims.end(extra)
         self._term_begun.set()
@@ -291,13 +289,12 @@ class Manager:
         self.frame_checks = FrameChecks(context, thumbnails)
         self.lost_attempts = lost = LostAttempts(context, choosing := asyncio.Lock())
         self.second_attempts = SecondAttempts(context, workers, self.frame_checks, thumbnails, lost)
-        self.comparisons = Comparisons(context, workers)
         self.output_tracking = OutputTracking(context, workers.files)
         self.held_frames = HeldFrames(context, self.ready_tasks)
         self.frame_plans = FramePlans(context, workers, self.ready_tasks, self.raw_passes)
         self.dispatch = Dispatch(
             context, workers, self.ready_tasks, self._one_blender, images, self.task_updates,
-            self.second_attempts, self.comparisons, self.held_frames, self.frame_plans, lost,
+            self.second_attempts, self.held_frames, self.frame_plans, lost,
             choosing,
         )  # fmt: skip
 
@@ -333,7 +330,7 @@ class Manager:
         self.work: Sequence[Callable[[], Coroutine[None, None, None]]]
         if is_elected:
             listeners += (
-                workers.probation, images, self._log_notes, self.second_attempts, self.comparisons,
+                workers.probation, images, self._log_notes, self.second_attempts,
                 self.pause_tasks, self.provider, self.outdated_results, self.ephemeral_state,
                 self.file_protection,
             )  # fmt: skip
@@ -363,7 +360,6 @@ class Manager:
             Check(self.lost_attempts.close_strays),
             Check(self.task_timeouts.move_waiting_tasks),
             Check(self.second_attempts.check),
-            Check(self.comparisons.check),
             Check(self.held_frames.check),
             Check(self.frame_plans.check),
             Check(self.workers.probation.check, every_s=5),

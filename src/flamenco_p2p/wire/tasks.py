@@ -18,7 +18,7 @@ from flamenco_p2p.farm.completion import OpenedFile, Read, RecordedKey, TaskTime
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
 from flamenco_p2p.farm.ids import AttemptId, WorkerId, format_id, format_task_id, parse_id
-from flamenco_p2p.farm.job_reports import BlenderCosts, JumpCost, Preparation
+from flamenco_p2p.farm.job_reports import BlenderCosts, JumpCost
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.kept_scenes import SceneOrder, SceneReport
 from flamenco_p2p.farm.raw_passes import PassReport
@@ -113,8 +113,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     result lacks. If both are absent, they are read from the `activity`, as older workers write it.
     `frame`: how far the present frame is. `batch` and `batch_logs`: results and logs of the tasks
     that were rendered together with this one. `cause`: why the task is returned, for programs.
-    `preparation`: of the task's last frame. `gain`: how many times as fast a compared frame was
-    with its setting; 0 if its pixels differ. `skipped`: how many frames existed already.
+    `skipped`: how many frames existed already.
     `undivided`: its slices have made nothing, as their image cannot be divided. `reads`: what its
     scripts have looked for, also in its batch. `notices`: the `remarks`, and `error`:
     the `activity` of a failed task, each as a code and its values. `costs`: what its Blender has
@@ -141,10 +140,8 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     batch_logs: Annotated[tuple[BatchLog, ...], Meta(max_length=MAX_AT_ONCE)] = ()
     cause: str = ""
     error: Notice | UnsetType = UNSET
-    preparation: Preparation | UnsetType = UNSET
     costs: BlenderCosts | UnsetType = UNSET
     jump: JumpCost | UnsetType = UNSET
-    gain: Annotated[float, Meta(ge=0, le=1e9)] | UnsetType = UNSET
     holds: HoldReport | UnsetType = UNSET
     skipped: _Count = 0
     undivided: bool = False
@@ -220,8 +217,6 @@ class AssignedTask(Struct, frozen=True, kw_only=True):
     task. `checkout`: the list of the job's files, if the farm copies them; then the worker replaces
     {checkout} and {outputs}. `is_own`: false if the job belongs to somebody else than the person at
     the worker's machine. `batch`: tasks to render together with this one, if the worker has asked.
-    `compared_frames`: the worker only compares the last one with and without Persistent Data; it
-    gets this only after it has reported a `preparation`.
     """
 
     uuid: str
@@ -244,7 +239,6 @@ class AssignedTask(Struct, frozen=True, kw_only=True):
     checkout: ContentName | UnsetType = UNSET
     is_own: bool | UnsetType = UNSET
     batch: list[BatchTask] | UnsetType = UNSET
-    compared_frames: list[int] | UnsetType = UNSET
     holds: HoldOrder | UnsetType = UNSET
     raw_passes: farm_jobs.PassOrder | UnsetType = UNSET
     kept_scene: SceneOrder | UnsetType = UNSET
@@ -361,7 +355,6 @@ def render_assigned_task(
         device=assignment.device,
         stale_outputs=assignment.outputs_stale or UNSET,
         from_scratch=assignment.from_scratch or UNSET,
-        compared_frames=list(assignment.compared_frames or ()) or UNSET,
         checkout=UNSET if manifest is None else ContentName(sha=manifest.sha, size=manifest.size),
         is_own=UNSET if is_own else False,
         batch=batch or UNSET,

@@ -8,6 +8,7 @@ import subprocess
 import textwrap
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -145,3 +146,11 @@ def copy_known_blenders(cache: Path) -> None:
     for name in ("blenders", "devices"):
         with suppress(OSError):
             shutil.copytree(CACHE / name, cache / CACHE.name / name)
+
+
+def submit(farm: Farm, folder: Path, scene: Path, *options: str) -> tuple[str, str]:
+    """Return the new job, and what `submit` has said. The node's data is in `folder/node`."""
+    command = ("submit", scene, "--set", "fps=0", "--output", folder / "out", *options)
+    with ThreadPoolExecutor(1) as pool:  # in tests of the page, this thread has an event loop
+        done = pool.submit(run_command, folder / "node", *command).result()
+    return farm.get("/jobs?order=newest&limit=1")["jobs"][0]["id"], done.stderr

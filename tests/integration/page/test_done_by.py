@@ -10,9 +10,8 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from flamenco_p2p import clock
-from tests.integration.farm.studio import patiently, save_scenes, studio_in
+from tests.integration.farm.studio import patiently, save_scenes, studio_in, submit
 from tests.integration.farm.test_done_by import MINUTES, SLOW, keep_the_first_offer
-from tests.integration.farm.test_persistent_data import submit
 from tests.integration.page.accessibility import serious_violations
 
 

@@ -7,8 +7,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.integration.farm.studio import save_scene, studio_in
-from tests.integration.farm.test_persistent_data import submit
+from tests.integration.farm.studio import save_scene, studio_in, submit
 from tests.integration.render.worker.held_scenes import FREE_KEYS
 
 

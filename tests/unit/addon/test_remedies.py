@@ -88,7 +88,7 @@ def test_only_the_same_animation_replaces_a_waiting_test() -> None:
 
 def test_only_the_newest_job_of_a_scene_is_made_faster() -> None:
     old = replace(job(), settings={"blendfile": "/shot.blend"}, metadata={"project": "film"})
-    new, other = replace(old, speed_up=3.0), replace(old, settings={"blendfile": "/ad.blend"})
+    new, other = replace(old, name="newer"), replace(old, settings={"blendfile": "/ad.blend"})
     assert newest_job([other, new, old], "/film/shot.blend", "Scene") is new
 
 

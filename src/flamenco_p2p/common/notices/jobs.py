@@ -118,10 +118,6 @@ SPEED_UP_LATER = row(
     "speed-up-later", "Faster with {setting}", "",
     "For later jobs, switch it on in the file: Render Properties > {place}.", _FASTER,
 )  # fmt: skip
-OTHER_PIXELS = row(
-    "other-pixels", "{setting} changes the picture", "",
-    "Switch it off, also in the file, and re-render the frames that had it.", _FASTER,
-)  # fmt: skip
 MISSING_JOBS = row(
     "missing-jobs", "{jobs} missing", "{jobs} missing: not submitted so far, or deleted."
 )

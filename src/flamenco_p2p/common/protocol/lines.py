@@ -19,7 +19,6 @@ PROGRESS = "Progress: "
 EARLIER_FRAME_BEGINS = f"{PROGRESS}begins earlier frame "
 LOADS_KERNELS = "kernels (may take a few minutes"  # a part of Cycles' own progress
 COMPILES_SHADERS = "EEVEE compiles shaders"
-PREPARING = "Preparing: "
 PREVIEW = "Preview: "
 EMPTY_SLICES = "The slices stay empty: "
 NO_HOLDS = "Every frame is rendered, even if it is held: "

@@ -118,10 +118,8 @@ class RenderSession:
             self._render_image(scene, sequence, request["frames"][0], request["image"])
             return 0  # its time says nothing about frames
         batch = None if request["batch_limit_s"] is None else Batch(request)
-        finishes_again = await self._begin_passes(scene, sequence, request)
-        # Where frames depend on others, one of them tells too little about Persistent Data.
-        is_timed = batch is None and not (sequence.needs_earlier_frames or finishes_again)
-        timing = timing_cycles(scene, self.costs, is_reported=is_timed)
+        await self._begin_passes(scene, sequence, request)
+        timing = timing_cycles(scene, self.costs)
         holds = await self._holds_for(scene, sequence, request["holds"])
         await self._follow_scene_order(scene, sequence, request["kept_scene"])
         kept_scenes = sequence.kept_scenes
@@ -197,8 +195,8 @@ class RenderSession:
 
     async def _begin_passes(
         self, scene: Any, sequence: FrameSequence, request: RenderRequest
-    ) -> bool:
-        """Follow a request's permission for raw passes; return whether it names some."""
+    ) -> None:
+        """Follow a request's permission for raw passes."""
         passes = request["raw_passes"]
         if passes is not None and self._passes is None:
             from ..raw_passes.frame_passes import FramePasses  # most job types have none
@@ -207,7 +205,6 @@ class RenderSession:
         is_named = passes is not None and bool(passes["names"])
         if self._passes is not None and not is_named:
             await self._passes.use_own_engine()
-        return is_named
 
     def _forget_passes(self) -> None:
         if self._passes is not None:

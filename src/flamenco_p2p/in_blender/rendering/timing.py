@@ -17,16 +17,11 @@ from .earlier_frames import goes_on_from_frame_to_frame
 
 
 @contextmanager
-def timing_cycles(scene: Any, costs: Costs, *, is_reported: bool) -> Iterator[None]:
-    """Time how long Cycles prepares and samples each frame that is rendered in this context.
-
-    `is_reported`: the node learns of the preparation, if Persistent Data could shorten that. Older
-    Blenders give no text to handlers, but print the time of the first sample themselves.
-    """
+def timing_cycles(scene: Any, costs: Costs) -> Iterator[None]:
+    """Time how long Cycles prepares and samples each frame that is rendered in this context."""
     if scene.render.engine != "CYCLES":
         yield
         return
-    is_reported &= not scene.render.use_persistent_data
     began_s: float | None = None
     sampling_since_s: float | None = None
 
@@ -42,11 +37,7 @@ def timing_cycles(scene: Any, costs: Costs, *, is_reported: bool) -> Iterator[No
         sampling_since_s = now_s if "Sample " in str(text) else None
         if began_s is not None and sampling_since_s is not None:
             costs.before_samples_s, began_s = now_s - began_s, None
-            if is_reported:
-                print_lines(f"{lines.PREPARING}Time:{costs.before_samples_s:.3f} | Sample 0")
 
-    if is_reported:
-        print_lines(f"{lines.PREPARING}each frame anew")
     handlers = bpy.app.handlers
     with handling(handlers.render_pre, begin), handling(handlers.render_stats, on_statistics):
         yield

@@ -22,7 +22,6 @@ from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
 from flamenco_p2p.manager.work.claims import Claim, Range, Stage
-from flamenco_p2p.manager.work.comparisons import Comparison, Comparisons
 from flamenco_p2p.manager.work.frame_plans import FramePlans
 from flamenco_p2p.manager.work.held_frames import HeldFrames
 from flamenco_p2p.manager.work.images import Images
@@ -67,7 +66,6 @@ class Dispatch(ManagerPart):
     _images: Images
     _updates: TaskUpdates
     _second_attempts: SecondAttempts
-    _comparisons: Comparisons
     _held_frames: HeldFrames
     _frame_plans: FramePlans
     _lost: LostAttempts
@@ -96,20 +94,15 @@ class Dispatch(ManagerPart):
             return reserved
         if taken_over := self._frame_plans.take_over(worker.id):
             return taken_over
-        # If a test of a faster setting is due, a busy worker gets no further task. The test waits
-        # for its tasks to end, as they would distort the measured times.
         if leases:
-            return None if self._comparisons.is_due(worker) else await self._assign_ready(worker)
+            return await self._assign_ready(worker)
         return (
-            # First comes a test of a faster setting, if it is worth delaying the job.
-            await self._comparisons.begin(worker, is_idle=False)
             # A frame that looks wrong is rendered again before new frames.
-            or await self._second_attempts.begin(worker, is_idle=False)
+            await self._second_attempts.begin(worker, is_idle=False)
             # This is the usual case. If no task is ready, the worker is idle.
             or await self._assign_ready(worker)
             # An idle worker also repeats frames that are slow elsewhere.
             or await self._second_attempts.begin(worker, is_idle=True)
-            or await self._comparisons.begin(worker, is_idle=True)
         )
 
     async def long_poll(
@@ -127,7 +120,7 @@ class Dispatch(ManagerPart):
         """
         claims, deadline = self._claims, clock.steady_s() + wait_s
         self._live_state.mark_seen(worker_id, clock.now_ms())
-        # A worker that asks for work has ended any second attempt or test of a faster setting.
+        # A worker that asks for work has ended any second attempt.
         claims.end(claims.extras.get(worker_id))
         if not running:
             # A worker reports its finished frames before it asks for work, so no report is
@@ -173,8 +166,8 @@ class Dispatch(ManagerPart):
         # Older members allow only one task for each worker.
         if not self._may_have_more(worker) or await self._reads.level() < SEVERAL_TASKS:
             return None
-        # Further Blenders would distort the times of a second attempt or of a comparison.
-        if worker_id in self._claims.extras or self._comparisons.is_due(worker):
+        # Further Blenders would distort the times of a second attempt.
+        if worker_id in self._claims.extras:
             return None
         if is_cold and not self._frame_plans.start_further(BlenderId(worker_id, slot), present.job):
             return None
@@ -220,10 +213,6 @@ class Dispatch(ManagerPart):
         Raises `Unknown` if there is no such task, `Conflict` if it is not this worker's.
         """
         self._live_state.mark_seen(worker, clock.now_ms())
-        if update.kept_scene or any(one.kept_scene for one in update.batch):
-            self._comparisons.note_kept_scene(task.job)
-        if update.preparation is not UNSET:
-            self._comparisons.add_sample(worker, task.job, update.preparation, update.times or None)
         find = partial(self._claims.find, worker, task, update.attempt_id)
         # A second attempt may take over the task while its report waits, so the claim is looked up
         # again.
@@ -233,8 +222,6 @@ class Dispatch(ManagerPart):
         if claim is None and update.task_status in (UNSET, TaskStatus.ACTIVE):
             await self._lost.repair(worker, task, update.attempt_id, Running())
         match find():
-            case Comparison() as comparison:
-                self._comparisons.report(comparison, update)
             case Claim() as lease:
                 has_left_frames = self._frame_plans.report(lease, update)
                 await self._held_frames.report(lease, update)
@@ -424,7 +411,6 @@ class Dispatch(ManagerPart):
         return self._may_have_more(worker) and not (
             (is_early and self._is_near_end(present.job, worker.id))
             or await self._second_attempts.find(worker, is_idle=False) is not None
-            or self._comparisons.is_due(worker)
         )
 
     def _is_near_end(self, job_id: JobId, worker: WorkerId) -> bool:

@@ -93,8 +93,8 @@ class FileProtection(_Protector):
     async def prepare(self, worker: WorkerId, assignment: Assignment) -> bool:
         """Back up the files that a task would overwrite; return whether the worker may start.
 
-        If the backup fails, the task is taken back. Second attempts and comparisons need no backup,
-        as they never write into shared folders.
+        If the backup fails, the task is taken back. Second attempts need no backup, as they never
+        write into shared folders.
         """
         lease = self._claims.lease_of(worker, assignment.task)
         if lease is None or not self._is_at_risk(worker, lease.task.job):

@@ -35,7 +35,7 @@ class HeldFrames(ManagerPart):
     def order_for(self, worker: WorkerId, assignment: Assignment) -> HoldOrder | None:
         """Return which frames of an assignment the worker may copy instead of rendering them.
 
-        Second attempts and comparisons are always rendered, so they get None.
+        Second attempts are always rendered, so they get None.
         """
         queue = self._ready_tasks.queue_of(assignment.task.job)
         claim = self._claims.last_of(worker, assignment.task)

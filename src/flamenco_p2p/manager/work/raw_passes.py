@@ -35,7 +35,7 @@ class RawPasses(ManagerPart):
     ) -> PassOrder | None:
         """Return whether a worker saves raw passes for an assignment, and which passes it may use.
 
-        Second attempts and comparisons are always rendered, so they get None.
+        Second attempts are always rendered, so they get None.
         """
         claim = self._claims.last_of(worker, assignment.task)
         if queue is None or claim is None or isinstance(claim, Extra):

@@ -65,8 +65,7 @@ class TaskTimeouts(ManagerPart):
             for one in leases
         ]
         for extra in [one for one in self._claims.extras.values() if one.worker not in absent]:
-            # Second attempts and comparisons have timeouts of their own, so they are never shown as
-            # stuck.
+            # Second attempts have timeouts of their own, so they are never shown as stuck.
             shown = structs.replace(self._describe(extra, now_ms, 0), stuck="", is_repetition=True)
             # The job is read from the database, as it may have ended.
             job = await self._reads.job(extra.task.job)

@@ -182,12 +182,12 @@ class WorkerAvailability(ManagerPart):
         )
         self._update(worker, present, now_ms)
         if (extra := self._claims.extras.get(worker)) and extra.task in present.held:
-            # A suspended second attempt or test of a faster setting is ended. It would only occupy
-            # memory, and keep other machines from doing that work.
+            # A suspended second attempt is ended. It would only occupy memory, and keep other
+            # machines from doing that work.
             self._claims.end(extra)
 
     def show_extra(self, worker: WorkerId) -> None:
-        """Tell a worker and the members that its second attempt or comparison began or ended.
+        """Tell a worker and the members that its second attempt began or ended.
 
         Members have no claim for such work, so they learn of it through the worker's availability.
         """

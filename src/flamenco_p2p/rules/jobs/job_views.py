@@ -9,6 +9,11 @@ from msgspec import Struct, json
 from msgspec.structs import replace
 
 from flamenco_p2p.common.jobs.plain_views import ALMOST_FULL, KINDS, progress_text
+from flamenco_p2p.common.jobs.scene_warnings import (
+    GPU_DENOISING_KIND,
+    GPU_DENOISING_OVERRIDE,
+    is_solved,
+)
 from flamenco_p2p.common.notices import Notice, said, words
 from flamenco_p2p.common.notices import jobs as codes
 from flamenco_p2p.common.notices.errors import SCRIPT, SCRIPT_TO_RUN
@@ -53,12 +58,6 @@ from flamenco_p2p.rules.jobs.awaited_transfers import (
 from flamenco_p2p.rules.jobs.final_video import JobVideos, is_last_task, is_made, is_offered
 from flamenco_p2p.rules.jobs.job_summary import stop_text
 from flamenco_p2p.rules.jobs.repairs import first_sentence
-from flamenco_p2p.rules.jobs.speed_ups import (
-    GPU_DENOISING,
-    PERSISTENT_DATA,
-    Setting,
-    offers_gpu_denoising,
-)
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE
 from flamenco_p2p.rules.jobs.worker_eligibility import PERMANENT_OBSTACLES
 from flamenco_p2p.rules.plan.kept_scenes import kept_scene_notice
@@ -352,27 +351,24 @@ def _prospects(facts: JobFacts) -> Iterator[JobNotice]:
         yield shown(notice, Topic.DEADLINE, Severity.WARNING, action)
     elif due:
         yield shown(said(due.sentence, codes.DEADLINE), Topic.DEADLINE, Severity.INFO)
-    yield from _speed_ups(facts)
+    if _denoises_on_processor(facts.job):
+        yield _gpu_denoising_offer(has_ended=facts.job.status in ENDED_STATUSES)
 
 
-def _speed_ups(facts: JobFacts) -> Iterator[JobNotice]:
-    has_ended = facts.job.status in ENDED_STATUSES
+def _denoises_on_processor(job: Job) -> bool:
+    """Return whether the processor denoises for a card, and no override has decided about that."""
+    is_found = any(one.code == PROCESSOR_DENOISES for one in job.warnings)
+    return is_found and not is_solved(GPU_DENOISING_KIND, overridden=job.spec.overrides)
 
-    def offer(setting: Setting, sentence: str, *, is_late: bool) -> JobNotice:
-        notice = said(sentence, codes.SPEED_UP_LATER if is_late else codes.SPEED_UP)
-        notice = notice.with_values(setting=setting.name, place=setting.place)
-        switch = () if is_late else (Action(ActionKind.SWITCH_ON, setting.label, setting.override),)
-        return shown(notice, Topic.SPEED_UP, Severity.INFO, *switch)
 
-    if (faster := facts.summary.speed_up) and faster.factor:
-        yield offer(PERSISTENT_DATA, faster.sentence, is_late=faster.is_used or has_ended)
-    elif faster:
-        notice = said(faster.sentence, codes.OTHER_PIXELS).with_values(setting=PERSISTENT_DATA.name)
-        switch_off = Action(ActionKind.SWITCH_OFF, "Switch it off", PERSISTENT_DATA.override)
-        yield shown(notice, Topic.SPEED_UP, Severity.WARNING, switch_off)
-    if offers_gpu_denoising(facts.job):
-        sentence = "With Denoise on GPU, frames are faster, with very slightly different pixels."
-        yield offer(GPU_DENOISING, sentence, is_late=has_ended)
+def _gpu_denoising_offer(*, has_ended: bool) -> JobNotice:
+    """A card denoises slightly differently, so the farm only offers this."""
+    name = "Denoise on GPU"
+    sentence = f"With {name}, frames are faster, with very slightly different pixels."
+    notice = said(sentence, codes.SPEED_UP_LATER if has_ended else codes.SPEED_UP)
+    notice = notice.with_values(setting=name, place="Sampling > Render > Denoise")
+    switch = () if has_ended else (Action(ActionKind.SWITCH_ON, name, GPU_DENOISING_OVERRIDE),)
+    return shown(notice, Topic.SPEED_UP, Severity.INFO, *switch)
 
 
 def _delivery(facts: JobFacts) -> Iterator[JobNotice]:

@@ -30,7 +30,7 @@ const FOLDER_ACTIONS = ['open-folder', 'copy-path']; // never the main one while
 const QUOTING_PYTHON = ['script', 'script-to-run']; // the list of problems has their details
 
 /** @param {boolean} on @returns {(all: Job[], action: Action) => Promise<unknown>} */
-const switchTo = (on) => (all, { value = '' }) => Promise.all(all.map((job) => setOverrides(job, { ...job.overrides, [value]: on })));
+const switchOn = (all, { value = '' }) => Promise.all(all.map((job) => setOverrides(job, { ...job.overrides, [value]: true })));
 
 /** @param {Action} action */
 const workersOf = ({ workers = [] }) => workers.flatMap((id) => farm.workers.get(id) ?? []);
@@ -64,8 +64,7 @@ const ACTIONS = {
   'remove-deadline': ['Render it as it is', (all) => Promise.all(all.map(removeDeadline))],
   'render-frames': ['From the job’s own scene, with its present overrides', (all, { value = '' }) => Promise.all(all.map((job) => renderFrames(job, value)))],
   'make-final-video': ['From the finished frames, with the scene’s video settings and sound', makeFinalVideo],
-  'switch-on': ['For the rest of the job', switchTo(true)],
-  'switch-off': ['For the rest of the job', switchTo(false)],
+  'switch-on': ['For the rest of the job', switchOn],
 };
 
 /** @param {Job} job or set @param {Action} action */

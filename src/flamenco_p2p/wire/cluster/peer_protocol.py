@@ -235,9 +235,9 @@ class EphemeralBatch(Struct, frozen=True, array_like=True):
     only come at the end, with a default.
 
     `seen`: when workers were last heard of, in ms since 1970. `availability`: for whom they render.
-    `wake`: the machines that members on their networks are to wake. `gains`: of faster settings,
-    by scene. `absent`: all workers that have gone without signing off; None from older managers.
-    `stalls`: the nodes' reports since the last message.
+    `wake`: the machines that members on their networks are to wake. `absent`: all workers that
+    have gone without signing off; None from older managers. `stalls`: the nodes' reports since the
+    last message.
     """
 
     status: FarmStatus
@@ -248,7 +248,7 @@ class EphemeralBatch(Struct, frozen=True, array_like=True):
     thumbnails: tuple[ThumbnailStored, ...] = ()
     availability: tuple[tuple[WorkerId, Availability], ...] = ()
     wake: tuple[NetworkCard, ...] = ()
-    gains: dict[str, float] = {}
+    unused: dict[str, float] = {}  # Fields are known by their position, so this one must stay.
     absent: dict[WorkerId, Absence] | None = None
     stalls: tuple[StallsReported, ...] = ()
 

@@ -37,7 +37,6 @@ _STATISTICS: Final = re.compile(_LINE_PREFIX + f"Fra:|^{lines.PROGRESS}")
 _CARD_TYPE: Final = re.compile(rf"^{lines.RENDERS_WITH}(\w+): ")
 _MISSING_CARD: Final = re.compile(r"Requested Vulkan GPU '(.+)' is unavailable")
 _SAMPLES: Final = re.compile(r"(?:Sample|Rendering) (\d+) ?/ ?(\d+)")
-_SAMPLE_TIME: Final = re.compile(r"Time: ?((?:[0-9]+:)*[0-9]+\.?[0-9]*) .*\| Sample [0-9]")
 _TILES: Final = re.compile(r"Rendered (\d+)/(\d+) Tiles")
 _REMAINING: Final = re.compile(r"Remaining: ?([0-9:]+[0-9.]*)")
 _READ_BLEND: Final = re.compile(r"(?:^|\| )Read blend: ")
@@ -53,7 +52,7 @@ _PART_OF_TRACEBACK: Final = re.compile(
 )
 _ROUTINE: Final = re.compile(
     f"{lines.FILE_IS_OPEN}|{lines.FILE_OPENS_AGAIN}|{lines.FRAME_BEGINS}|{lines.HOLDS}"
-    f"|{lines.PREPARING}|{lines.NO_HOLDS}|.*{lines.EVALUATES_END}"
+    f"|{lines.NO_HOLDS}|.*{lines.EVALUATES_END}"
     f"|{lines.KEEPS_SCENE}|{lines.SCENE_NOT_KEPT}|{lines.DRAWS}"
     r"|Blender \d|Scene switch for render"
 )
@@ -303,12 +302,6 @@ def missing_card(line: str) -> str | None:
 def may_lack_card_memory(line: str) -> bool:
     """Return whether a line may mean that EEVEE or Workbench got no memory on the card."""
     return _DRAWING_MAY_LACK_MEMORY.search(_without_report_prefix(line)) is not None
-
-
-def first_sample_s(line: str) -> float | None:
-    """Return how long the frame has taken so far, if the line reports a sample; else None."""
-    match = _SAMPLE_TIME.search(line)
-    return None if match is None else _seconds(match[1])
 
 
 def _seconds(text: str) -> float:

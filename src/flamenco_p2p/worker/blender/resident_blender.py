@@ -82,7 +82,6 @@ class ResidentBlender:
         self.room_for_more = 0  # This many more Blenders of its size fit into the memory.
         self.idle_cores = math.inf
         self.uses_card = False  # True if the Blender of the last frame has used a graphics card.
-        self.card_assists = False  # True if the processor rendered, and a card composited or drew.
         # This is the most Blenders that were open while this one shared its graphics card.
         self.on_card = 1
         self.warnings_of_file: list[Notice] = []  # Blender gave these when it opened the file.
@@ -158,7 +157,7 @@ class ResidentBlender:
         if status is not None:
             return status
         self._idle, self.cost, self.uses_card = blender, blender.cost, blender.uses_card
-        self.card_assists, self.record = blender.card_assists, blender.record
+        self.record = blender.record
         self.estimate = blender.estimate
         # Measuring and closing outlive the farm's task. The next frame cancels only the closing.
         if self._measuring is None or self._measuring.done():
@@ -234,7 +233,7 @@ class OpenBlender:
         self.record: BlenderCosts | None = None
         # True if reopening the file would leave no trace of earlier frames.
         self.can_reopen = False
-        self.has_rendered = self.card_assists = self.uses_card = False
+        self.has_rendered = self.uses_card = False
         self.keeps_scene = False
         self._on_start = on_start
         self._on_end = on_end
@@ -313,7 +312,7 @@ class OpenBlender:
         self.has_rendered = True
         self.record = None if answer.costs is None else BlenderCosts(**answer.costs)
         self.can_reopen = answer.can_reopen
-        self.card_assists, self.keeps_scene = answer.card_assists, answer.keeps_scene
+        self.keeps_scene = answer.keeps_scene
         # The flag is never reset, as the driver keeps card memory for as long as Blender runs.
         self.uses_card |= answer.cards > 0 or answer.card_assists
         self._slowest_s = max(self._slowest_s, took_s)

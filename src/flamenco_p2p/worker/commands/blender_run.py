@@ -44,7 +44,7 @@ from flamenco_p2p.worker.blender import frame_files, output_parser
 from flamenco_p2p.worker.blender.asked_frames import AskedFrames
 from flamenco_p2p.worker.blender.frame_sources import FrameSources
 from flamenco_p2p.worker.blender.kept_check import differs_from_earlier
-from flamenco_p2p.worker.blender.output_parser import BlenderOutput, Effect, first_sample_s
+from flamenco_p2p.worker.blender.output_parser import BlenderOutput, Effect
 from flamenco_p2p.worker.blender.resident_blender import Setup
 from flamenco_p2p.worker.blender.result_paths import ResultPaths
 from flamenco_p2p.worker.blender.shortcuts import with_allowed_shortcuts
@@ -106,7 +106,6 @@ class BlenderRun:
         self._needs_frames_before = self._has_earlier_frames = self._is_evaluating = False
         # Blender is now evaluating this frame on its way to the requested one; None if unknown.
         self._earlier_frame: int | None = None
-        self._times_preparation = False
         self._progress_logged_s = steady_s()
         self._reads = self._context.resident_blender.reads
         self._sources = FrameSources()
@@ -379,7 +378,7 @@ class BlenderRun:
             await self._parse_line(line)
 
     async def _handle_line(self, line: str) -> None:
-        if self._reads.add(line) or self._sources.add(line) or self._time_preparation(line):
+        if self._reads.add(line) or self._sources.add(line):
             return
         if await self._take_staging_facts(line):
             return
@@ -472,14 +471,6 @@ class BlenderRun:
             stopwatch.continue_opening()
         elif line.startswith(lines.FILE_OPENS_AGAIN):
             stopwatch.begin_opening("reopening")
-
-    def _time_preparation(self, line: str) -> bool:
-        """Note when a frame's first sample began; return whether the line says nothing else."""
-        is_own = line.startswith(lines.PREPARING)
-        self._times_preparation |= is_own
-        if self._times_preparation and (seconds := first_sample_s(line)) is not None:
-            self._context.stopwatch.add_sample(seconds)
-        return is_own
 
     async def _parse_line(self, line: str) -> None:
         context = self._context

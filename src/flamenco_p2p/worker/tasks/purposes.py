@@ -1,10 +1,9 @@
-"""The special kinds of work that a task can be: a batch, a range of an image, or a comparison."""
+"""The special kinds of work that a task can be: a batch, or a range of an image."""
 
 from __future__ import annotations
 
 import asyncio
 import logging
-import shutil
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -12,7 +11,6 @@ from typing import Final
 
 from msgspec import Struct, field, structs
 
-from flamenco_p2p.client.answers import Command
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm.completion import RecordedKey
@@ -22,17 +20,11 @@ from flamenco_p2p.farm.ids import format_task_id
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.kept_scenes import SceneReport
 from flamenco_p2p.farm.raw_passes import PassReport
-from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.frames.batches import LONG_FRAME_S, with_frames
 from flamenco_p2p.rules.frames.image_slices import with_slices
-from flamenco_p2p.rules.jobs.speed_ups import PERSISTENT_DATA
-from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
 from flamenco_p2p.system import drives
-from flamenco_p2p.system.disk import delete_file
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 from flamenco_p2p.wire.tasks import BatchTask
-from flamenco_p2p.worker.blender.devices import uses_card
-from flamenco_p2p.worker.blender.pictures import look_the_same
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.blender_run import OpenBlenderFailed
 from flamenco_p2p.worker.commands.context import CommandContext
@@ -55,10 +47,6 @@ _SHOW_EVERY_S: Final = 0.2
 
 # The limit is in characters. A report contains the remarks four times, and must fit into a request.
 _MAX_REMARK_CHARS: Final = 16 * 1024
-
-# A speed comparison adds at least this overhead to each frame's time, so that it does not overstate
-# the gain for very short frames.
-_BETWEEN_FRAMES_S: Final = 0.03
 
 
 class _Frame(Struct):
@@ -265,110 +253,3 @@ class Range(Purpose):
 
 def _batch_result(task: BatchTask, /, **fields: object) -> dict[str, object]:
     return {"task": task.task, "attempt": task.attempt, "epoch": task.epoch, **fields}
-
-
-class Comparison(Purpose, CommandContext):
-    """Renders a frame with and without a faster setting, and compares pixels and time.
-
-    With the setting, the frame `before` is rendered first, because only then has Cycles loaded and
-    kept the scene. The Blenders of a comparison are closed, and never render for the job.
-    """
-
-    def __init__(self, run: TaskRun, before: int, frame: int) -> None:
-        Purpose.__init__(self, run)
-        CommandContext.__init__(self, run.setup, TaskStopwatch())
-        self.measured = lambda _: None  # A comparison's frames must not count in the job's times.
-        self._frames = before, frame
-        self._frames_s: list[float] = []
-
-    async def execute(self) -> None:
-        commands = await self.run.prepare(self.run.task.commands)
-        self.folders = self.run.commands.folders
-        self._finding, self._gain = await self._compare(commands, *self._frames)
-
-    async def save(self) -> None:
-        """Save nothing, as a comparison delivers no files."""
-
-    async def report(self) -> None:
-        gain = None if self.run.was_suspended else self._gain
-        await self.run.reports.compared(self._finding, gain)
-
-    async def report_failure(self, why: CommandFailed) -> None:
-        await self.run.reports.compared(str(why), None)
-
-    async def _compare(
-        self, commands: Sequence[Command], before: int, frame: int
-    ) -> tuple[str, float | None]:
-        """Return a sentence on the result, and the speed-up factor.
-
-        The factor is 0 if the pixels differ, and None if nothing was compared.
-        """
-        async with temporary_folder() as folder:
-            try:
-                usual = await self._render(commands, str(frame), is_on=False)
-                pairs = await asyncio.to_thread(_copies, usual, folder)
-                faster = await self._render(commands, f"{before},{frame}", is_on=True)
-                await self.resident_blender.close()
-                if not usual or len(self._frames_s) != 3:
-                    return "Nothing was compared: Blender did not render each frame once.", None
-                is_assisted = self.resident_blender.card_assists
-                on_card = is_assisted or uses_card(self.programs, self.device_need)
-                if not (
-                    usual <= faster
-                    and await look_the_same(pairs, self.programs, is_exact=not on_card)
-                ):
-                    return f"Frame {frame} has other pixels with {PERSISTENT_DATA.name}.", 0.0
-            except (CommandFailed, OSError) as error:
-                return f"Nothing was compared. {error}", None
-            finally:
-                await self.resident_blender.close()
-        # The first two frames were both prepared from scratch, so either gives the usual time. The
-        # shorter one is taken, so as not to overstate the gain.
-        between_s = max(_BETWEEN_FRAMES_S, self.stopwatch.between_frames_s)
-        usual_s, kept_s = min(self._frames_s[:2]) + between_s, self._frames_s[2] + between_s
-        sentence = f"Frame {frame} is the same, and takes {kept_s:.2f} s instead of {usual_s:.2f}."
-        return sentence, usual_s / kept_s
-
-    async def _render(self, commands: Sequence[Command], frames: str, *, is_on: bool) -> set[Path]:
-        """Render frames with the setting on or off, and return their files.
-
-        Raises `CommandFailed` and `OSError`.
-        """
-        if self.folders is None or [one.name for one in commands] != ["blender-render"]:
-            raise CommandFailed("The task does more than render.")
-        args = list(commands[0].parameters["args"])
-        places = [at for at, word in enumerate(args[:-1], 1) if word in ("-f", "--render-frame")]
-        if len(places) != 1:
-            raise CommandFailed("The task has no list of frames.")
-        args[places[0]] = frames
-        usual = {"name": "blender-render", "parameters": commands[0].parameters | {"args": args}}
-        (command,) = apply_overrides([usual], {PERSISTENT_DATA.override: True} if is_on else {})
-        # Empty the output folder first, as earlier tasks may have left files in it.
-        await asyncio.to_thread(_delete_files, self.folders.outputs)
-        await run_command("blender-render", command["parameters"], self)
-        return await asyncio.to_thread(_files, self.folders.outputs)
-
-    # --- Methods that the command calls.
-
-    async def step(self) -> None:
-        self._frames_s.append(self.stopwatch.last_frame_s)
-
-    async def log(self, line: str) -> None:
-        """Write a line to the debug log only: the task's log is about its real frames."""
-        log.debug("comparison: %s", line)
-
-
-def _files(folder: str) -> set[Path]:
-    return {path for path in Path(folder).rglob("*") if path.is_file()}
-
-
-def _delete_files(folder: str) -> None:
-    for path in _files(folder):
-        delete_file(path)
-
-
-def _copies(paths: set[Path], folder: Path) -> list[tuple[Path, Path]]:
-    return [
-        (path, Path(shutil.copyfile(path, folder / f"{at}{path.suffix}")))
-        for at, path in enumerate(paths)
-    ]

@@ -119,14 +119,6 @@ class TaskReports:
         body = {name: value for name, value in more.items() if value}
         await self._report_end({**result, **body, "taskStatus": "completed"})
 
-    async def compared(self, sentence: str, gain: float | None) -> None:
-        """Report the end of a speed comparison. Raises `TaskReassigned`.
-
-        The status is "queued", so that a manager that has forgotten the comparison changes nothing.
-        """
-        body = {"activity": sentence, "taskStatus": "queued"}
-        await self._report_end(body if gain is None else body | {"gain": gain})
-
     async def report_files(self, files: Sequence[OutputFile]) -> None:
         """Report the results of a job whose files the farm copies. Raises `TaskReassigned`.
 

@@ -10,7 +10,6 @@ from typing import Literal
 
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.completion import TaskTimes
-from flamenco_p2p.farm.job_reports import Preparation
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender.resident_blender import ResidentBlender
 from flamenco_p2p.worker.process import ProcessRegistry
@@ -77,17 +76,11 @@ class TaskStopwatch:
     """Measures how long a task spends in each phase, such as copying, starting and rendering.
 
     `is_complete` says whether all frames are measured: programs of other job types, and a Blender
-    with `--quiet`, may render without saying so. `last_frame_s` is the time of the last frame,
-    including its saving. `between_frames_s` is the time before that frame which Blender's clock
-    leaves out, for example for the file's handlers. `preparation` tells how long that frame was
-    prepared and denoised, if Blender has reported it.
+    with `--quiet`, may render without saying so.
     """
 
     def __init__(self, *, is_assigned: bool = True) -> None:
         self.is_complete = True
-        self.last_frame_s = self.between_frames_s = self._frame_ended_s = 0.0
-        self.preparation: Preparation | None = None
-        self._first_sample_s: float | None = None
         self._assigned_s = steady_s() if is_assigned else math.inf
         self._seconds: defaultdict[str, float] = defaultdict(float)
         self._opening: tuple[Phase, float] | None = None
@@ -127,11 +120,6 @@ class TaskStopwatch:
         """Leave out a time in which the programs were suspended, and which ends now."""
         self._suspensions.append((steady_s(), seconds))
 
-    def add_sample(self, after_s: float) -> None:
-        """Note that Cycles renders a sample, `after_s` seconds after the present frame began."""
-        if self._first_sample_s is None:
-            self._first_sample_s = after_s
-
     def add_frame(self, rendering_s: float, saving_s: float) -> None:
         """Add a frame that Blender has just saved."""
         frame_began_s = steady_s() - rendering_s - saving_s
@@ -139,15 +127,6 @@ class TaskStopwatch:
         opened_s = min(self._opened_s, frame_began_s)
         before_s = sum(length_s for end_s, length_s in self._suspensions if end_s <= opened_s)
         self._suspensions.clear()
-        self.last_frame_s = rendering_s + saving_s
-        self.between_frames_s = frame_began_s - max(opened_s, self._frame_ended_s)
-        self._frame_ended_s = frame_began_s + self.last_frame_s
-        preparing_s, self._first_sample_s = self._first_sample_s, None
-        if preparing_s is not None and not in_frame_s:
-            self.preparation = Preparation(
-                preparing_s=preparing_s, frame_s=self.last_frame_s,
-                is_first=self._opening is not None,
-            )  # fmt: skip
         if self._opening is not None:
             phase, began_s = self._opening
             self._seconds[phase] += max(0.0, opened_s - began_s - before_s)

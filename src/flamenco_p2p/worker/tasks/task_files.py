@@ -107,7 +107,7 @@ class TaskFiles:
         if task.checkout is None or file_provider is None or key is None or task.attempt is None:
             return None
         manifest = Blob(task.checkout.sha, task.checkout.size)
-        is_chunk = not task.compared_frames and all(
+        is_chunk = all(
             one.name == "blender-render" and one.total_step_count > 1 for one in task.commands
         )
         blenders = [(one.path, one.version) for one in programs.blenders]

@@ -129,7 +129,6 @@ class Purpose:
             raw_passes=commands.raw_passes,
             # Frames skipped as existing were made by another Blender, from files unknown here.
             opened=() if commands.skipped_frames else commands.opened,
-            preparation=run.stopwatch.preparation,
             costs=None if run.was_suspended else commands.costs,
         )
 

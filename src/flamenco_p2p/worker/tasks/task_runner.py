@@ -31,7 +31,7 @@ from flamenco_p2p.worker.options import WorkerOptions
 from flamenco_p2p.worker.process import ProcessRegistry
 from flamenco_p2p.worker.state_machine import Event
 from flamenco_p2p.worker.tasks.further_slots import FurtherSlots
-from flamenco_p2p.worker.tasks.purposes import Batch, Comparison, Range
+from flamenco_p2p.worker.tasks.purposes import Batch, Range
 from flamenco_p2p.worker.tasks.reports import Outbox
 from flamenco_p2p.worker.tasks.slot import Slot
 from flamenco_p2p.worker.tasks.task_files import PreviewUploader
@@ -361,8 +361,6 @@ def _shot_of(task: AssignedTask) -> str:
 
 
 def _purpose_of(run: TaskRun) -> Purpose:
-    if run.task.compared_frames:
-        return Comparison(run, *run.task.compared_frames)
     if run.task.batch and any(image_part(one.parameters) for one in run.task.commands):
         return Range(run)
     return Batch(run, run.files) if run.task.batch and run.files else Purpose(run)

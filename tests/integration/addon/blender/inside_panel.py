@@ -119,7 +119,7 @@ def test_denoising_on_the_card_is_offered_before_the_submission():
     choose("simple-blender-render")
     report = module("saved_file").saved_file
     until(lambda: report.update() and report.problems)
-    bpy.ops.flamenco_p2p.use_persistent_data(**panel().button("Denoise on GPU"))
+    bpy.ops.flamenco_p2p.denoise_on_gpu(**panel().button("Denoise on GPU"))
     assert scene.cycles.denoising_use_gpu
     assert "Denoise on GPU" not in panel().texts
 

@@ -23,7 +23,7 @@ from tests.integration.farm.test_done_by import SLOW, keep_the_first_offer
 from tests.integration.page.farm import Farm as SeveralNodes
 from tests.integration.page.farm import eventually
 from tests.integration.render.worker.held_scenes import FREE_KEYS
-from tests.support.projects.blenders import make, run_script
+from tests.support.projects.blenders import run_script
 
 pytestmark = [pytest.mark.real_program, pytest.mark.main_blender]
 
@@ -68,23 +68,6 @@ def test_one_click_leads_to_frames_and_another_one_repairs_a_failure(tmp_path: P
     assert "FLAMENCO_P2P_PT_options" not in seen  # it is closed
     with Image.open(scene.parent / "render" / "shot_0001.png") as frame:
         assert frame.width < 30  # as a script has changed it, unnoticed by Blender
-
-
-@pytest.mark.blender
-@pytest.mark.timeout(LIMIT_S + 60)
-def test_one_click_switches_on_persistent_data_in_scene_and_job(tmp_path: Path) -> None:
-    make("installed", tmp_path, "make_slow_preparation")
-    farm = Farm(tmp_path)
-    farm.start()
-    try:
-        script = SCRIPT.with_name("persistent_data_in_a_window.py")
-        seen = _seen_in_blender(tmp_path, farm.data_dir, tmp_path / "heavy.blend", script)
-    finally:
-        farm.stop()
-    assert seen.pop("sentence").endswith("times as fast with Persistent Data")
-    assert seen == {
-        "scene": True, "job": {"render.use_persistent_data": True}, "offered again": False,
-    }  # fmt: skip
 
 
 @pytest.mark.blender

@@ -36,7 +36,6 @@ FIELDS_ELSEWHERE = {
     "AssignedTask": {
         "batch",
         "checkout",
-        "compared_frames",
         "from_scratch",
         "holds",
         "kept_scene",
@@ -62,7 +61,6 @@ FIELDS_ELSEWHERE = {
         "reason",
         "repair",
         "scene",
-        "speed_up",
         "warnings",
     },
     "JobView": {"failures", "offers", "undelivered"},
