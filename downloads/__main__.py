@@ -3,8 +3,6 @@
 With `--release`, a Python that cannot be downloaded ends the build.
 """
 
-from __future__ import annotations
-
 import shutil
 import sys
 import tempfile

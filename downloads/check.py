@@ -5,8 +5,6 @@ Its frames must have the pixels of Blender alone. Each download that passes gets
 program can stand in for a download.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

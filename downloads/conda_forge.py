@@ -1,7 +1,5 @@
 """Installs programs from conda-forge into a folder, also those for Windows."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import sys

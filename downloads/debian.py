@@ -1,7 +1,5 @@
 """Installs Debian packages without asking: as root, or with sudo if it needs no password."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Builds the download for Linux: a shell script, followed by the program as an archive."""
 
-from __future__ import annotations
-
 import platform
 from collections.abc import Iterator
 from pathlib import Path

@@ -3,8 +3,6 @@
 The same versions give the same bytes. `lit-html.d.ts` beside the bundle declares its exports.
 """
 
-from __future__ import annotations
-
 import tempfile
 from contextlib import chdir
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Builds the download for Macs with Apple's processors: a zipped app. Not tested on a Mac yet."""
 
-from __future__ import annotations
-
 import plistlib
 from collections.abc import Iterator
 from pathlib import Path

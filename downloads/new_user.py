@@ -1,7 +1,5 @@
 """A user who has never run the program: a temporary home, and a node that meets no other."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

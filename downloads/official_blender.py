@@ -1,7 +1,5 @@
 """Fetches the Blender of blender.org, verifies its checksum, and unpacks it."""
 
-from __future__ import annotations
-
 import http.client
 import shutil
 import subprocess

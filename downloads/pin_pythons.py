@@ -1,7 +1,5 @@
 """`python -m downloads.pin_pythons` writes `pythons.txt`: the files that a node may fetch."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 

@@ -1,7 +1,5 @@
 """Installs the program and its packages into a folder, and lists them with their licences."""
 
-from __future__ import annotations
-
 import csv
 import shutil
 from collections.abc import Iterable

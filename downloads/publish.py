@@ -1,7 +1,5 @@
 """`python -m downloads.publish TAG`: publish the downloads, if all have passed their checks."""
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

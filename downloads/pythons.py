@@ -5,8 +5,6 @@ a copy of the running Python, the Windows download conda-forge's, and the Mac's 
 accepts none of these.
 """
 
-from __future__ import annotations
-
 import shutil
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """The files of a release, and the receipts that say which of them have passed their check."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Repeats downloads, as one broken connection must not end a build or a run of the tests."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Signs the downloads if the environment names a command or a certificate; see CONTRIBUTING."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

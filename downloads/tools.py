@@ -1,7 +1,5 @@
 """Runs the build tools, and writes reproducible archives."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

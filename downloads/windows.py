@@ -1,7 +1,5 @@
 """Builds the downloads for Windows: a zipped folder, and an installer for it."""
 
-from __future__ import annotations
-
 import io
 import shutil
 import zipfile

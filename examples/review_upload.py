@@ -6,8 +6,6 @@ The video goes to https://HOST/in/JOB-ID/NAME with a PUT, as WebDAV and many rev
 repeated event so replaces the same file. If this script fails, the farm runs it again.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

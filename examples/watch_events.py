@@ -6,8 +6,6 @@ After each connection it requests the present state, because events may have bee
 only Python's standard library.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import time

@@ -6,8 +6,6 @@ The frames arrive in `render` beside the file; on a machine without a node, once
 Which versions it has submitted is noted with the jobs, so it can be stopped and started again.
 """
 
-from __future__ import annotations
-
 import logging
 import sys
 import time

@@ -5,8 +5,6 @@ programs that it needs (on Debian and Ubuntu, as root or through sudo). `--cover
 lines that no test runs. Paths and other options are passed to pytest, after the checks.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

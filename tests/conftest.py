@@ -3,8 +3,6 @@
 Tests that need a missing program are skipped; with CI=true no test may be skipped.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import gc

@@ -1,7 +1,5 @@
 """Find the files that come with the program, in a download, an installed package or a checkout."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import Final

@@ -3,8 +3,6 @@
 Other modules get the time as a parameter, so that tests and replicas decide by the same clock.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import secrets

@@ -13,8 +13,6 @@ value might forbid something, such as rendering, the node does not do it until t
 corrected.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import re

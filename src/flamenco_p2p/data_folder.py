@@ -8,8 +8,6 @@ disk and restored from a backup, and the system can be installed anew. But in a 
 on a copied disk in another machine, the node gets a new identity and takes over the data.
 """
 
-from __future__ import annotations
-
 import re
 import secrets
 import stat
@@ -282,7 +280,7 @@ def _read_node_file(path: Path) -> NodeFile | None:
     try:
         file = msgspec.json.decode(path.read_bytes(), type=NodeFile)
         _public_key(file)
-    except (FileNotFoundError, ValueError, msgspec.MsgspecError):
+    except FileNotFoundError, ValueError, msgspec.MsgspecError:
         return None
     except OSError as error:  # a new identity would make this another node for ever
         raise InternalError(

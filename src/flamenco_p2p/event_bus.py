@@ -4,8 +4,6 @@ Quick listeners are called at once and in order. Slow ones get a queue of limite
 overflows, their stream ends and they have to start again.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Build the parts of a node, start them in order, and stop them in reverse order."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from collections.abc import AsyncIterator, Sequence

@@ -1,7 +1,5 @@
 """Measures how fast a manager is, and prints the results."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import tempfile

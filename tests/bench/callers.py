@@ -4,8 +4,6 @@ Workers wait for tasks with a long poll (`Prefer: wait=…`). A manager without 
 once and is asked again every `POLL_S`, so its results include half of that time on average.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import math

@@ -5,8 +5,6 @@ python -m tests.bench.changed_frames [--frames 120] [--seconds 2] [--blender PRO
 Its frames must equal those of `blender -a`, and its video that of a full render on the farm.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import shutil

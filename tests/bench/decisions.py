@@ -4,8 +4,6 @@ One worker reports to a manager on a real disk, without HTTP: its results togeth
 completion, or before it. The two take turns.
 """
 
-from __future__ import annotations
-
 import asyncio
 import statistics
 import tempfile

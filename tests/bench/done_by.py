@@ -5,8 +5,6 @@
 Each job should end before its deadline, and use at least 70 % of the time after the answer.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

@@ -8,8 +8,6 @@ context switches of all their threads. A node's processor time, memory and wake-
 children; unlike the time, they mean something on a machine that others use.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import re

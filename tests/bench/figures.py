@@ -1,7 +1,5 @@
 """Results of measurements: statistics, and output as a table or JSON."""
 
-from __future__ import annotations
-
 import json
 import statistics
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 It sends one request at a time, and supports no TLS, redirects or compression.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from typing import Any, NamedTuple

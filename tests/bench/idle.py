@@ -1,7 +1,5 @@
 """Measures what the program takes of the machine while nothing happens, and to start."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import statistics

@@ -1,7 +1,5 @@
 """Measures lists and workers on a farm with many jobs, also while half of the jobs are deleted."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ The nodes are processes on this machine; simulated workers are spread over them.
 `--frame` seconds; with 0, workers complete tasks as fast as they can.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import math

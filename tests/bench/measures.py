@@ -3,8 +3,6 @@
 Each function makes one measurement and leaves no worker and no large job running.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import defaultdict

@@ -6,8 +6,6 @@ Its frames must equal those of `blender -a`, and its video that of a full render
 With `--cost`: a first version takes at most 1.03 times as long as without raw passes.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import shutil

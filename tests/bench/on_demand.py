@@ -4,8 +4,6 @@
 nodes join, work and leave, each wave within a minute; most of them are simulated.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import itertools

@@ -1,7 +1,5 @@
 """Starts, measures, stops and kills a node as a separate process (serve)."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -4,8 +4,6 @@ It measures the time to open the page, to react to clicks and keys, and to show 
 memory of the page over time. Completed jobs are requeued, so that the load stays the same.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import shutil

@@ -1,7 +1,5 @@
 """A simulated temporary node: real connections and consensus core, but no disk or tables."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

@@ -5,8 +5,6 @@ FLAMENCO_BENCH_WORKER=1. With FLAMENCO_BENCH_PROFILE=FILE, each thread writes it
 FILE.THREAD.
 """
 
-from __future__ import annotations
-
 import asyncio
 import cProfile
 import logging

@@ -5,8 +5,6 @@
 It reads commands as lines of JSON from stdin, and answers in the same way.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

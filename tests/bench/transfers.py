@@ -4,8 +4,6 @@ The nodes are processes with the real file store and transfers, on loopback or, 
 on a simulated machine with a network of that speed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

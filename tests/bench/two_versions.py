@@ -1,7 +1,5 @@
 """`python -m tests.bench.two_versions`: comparing two large .blend files, against hashing them."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import tempfile

@@ -3,8 +3,6 @@
 The pictures must be equal. The times are those of `render`; on one node, the goal is a ratio of 1.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import statistics

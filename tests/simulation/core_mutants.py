@@ -5,8 +5,6 @@ these mistakes, or a rule of the protocol forbids them. The explorer (tests/simu
 tests/unit/raft find all of them, random walks (tests/simulation/consensus) some.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

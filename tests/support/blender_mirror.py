@@ -1,7 +1,5 @@
 """A mirror of blender.org on the loopback interface, whose Blender is a given file."""
 
-from __future__ import annotations
-
 import shutil
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The embedded Blender of the tests. It has a Python of its own, without this program."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

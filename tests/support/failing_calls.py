@@ -4,8 +4,6 @@ In one thread, the kernel itself returns an error of the test's choice for these
 All other calls work. Only on Linux.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import platform

@@ -4,8 +4,6 @@
 start as usual, for tests of their starts and limits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

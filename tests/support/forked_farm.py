@@ -1,7 +1,5 @@
 """Forked nodes with forked Blenders, for tests whose subject is a client of the farm."""
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """A drive on which every call waits, as on a hard mount whose server is away."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import threading

@@ -1,7 +1,5 @@
 """How long something would have taken on an idle machine, for promises such as "within 2 s"."""
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Find the threads, children and listening sockets that a test has left running."""
 
-from __future__ import annotations
-
 import ctypes
 import gc
 import os

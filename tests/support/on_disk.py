@@ -1,7 +1,5 @@
 """List files in a folder while other programs change it, which makes `Path.rglob` fail."""
 
-from __future__ import annotations
-
 import os
 from fnmatch import fnmatch
 from pathlib import Path

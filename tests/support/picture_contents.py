@@ -1,7 +1,5 @@
 """The pixels and the metadata of pictures, without the times that differ in each render."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import OpenEXR

@@ -3,8 +3,6 @@
 As root, this is a small tmpfs; otherwise a limit on the size of this process's files.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

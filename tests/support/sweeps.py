@@ -1,7 +1,5 @@
 """How long random sweeps are. `LONG_TESTS=1` gives the shortened ones their full length."""
 
-from __future__ import annotations
-
 import os
 
 from hypothesis import settings

@@ -1,7 +1,5 @@
 """What the other threads of this process are doing, as Linux tells it."""
 
-from __future__ import annotations
-
 import platform
 import re
 import threading

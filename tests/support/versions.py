@@ -1,7 +1,5 @@
 """The versions of the two Blenders that the tests use: the wheel, and the program in PATH."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -5,8 +5,6 @@ next timer. Only while something else may answer, such as a socket or a child, i
 a slow machine reaches no time limit, and a sleep costs nothing. `flamenco_p2p.clock` follows it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import selectors
 import time

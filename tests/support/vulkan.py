@@ -1,7 +1,5 @@
 """Give the real Blender software devices for Vulkan, and preferences that choose a back end."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Say what a test has waited for in vain."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable
 

@@ -3,8 +3,6 @@
 The linters come from conda-forge.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -4,8 +4,6 @@ This compares the syntax trees of the Python files that a commit has changed, by
 commit. It lists the files whose code differs, and then fails.
 """
 
-from __future__ import annotations
-
 import ast
 import subprocess
 import sys

@@ -4,8 +4,6 @@ It finds where Python, JavaScript or SQL match a task's name, a sentence of ours
 It reads tokens, not syntax trees: that serves all three languages, and is three times as fast.
 """
 
-from __future__ import annotations
-
 import re
 from collections import ChainMap, Counter
 from collections.abc import Iterable, Iterator, Mapping

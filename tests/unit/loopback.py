@@ -1,7 +1,5 @@
 """Serves an aiohttp application on a free port of the loopback interface."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 

@@ -1,7 +1,5 @@
 """The benchmark of shots reports wrong files, and hides no slow shot in its summary."""
 
-from __future__ import annotations
-
 from tests.bench.render.shot_runs import Run, fault_of
 from tests.bench.render.shots import Ratio, summary
 

@@ -1,7 +1,5 @@
 """Times, stamps and random ids."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 import uuid

@@ -3,8 +3,6 @@
 `compatibility.txt` lists below each difference the tests that show how this program behaves.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """This machine's settings: their sources, and the handling of invalid values."""
 
-from __future__ import annotations
-
 import os
 import tomllib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The node's data folder."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

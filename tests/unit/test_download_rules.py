@@ -1,7 +1,5 @@
 """The version of a checkout, signing, and what the downloads do before Python starts."""
 
-from __future__ import annotations
-
 import os
 import plistlib
 import re

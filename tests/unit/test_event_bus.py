@@ -1,7 +1,5 @@
 """Events for all listeners, and the end of streams that are too slow."""
 
-from __future__ import annotations
-
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.events import Event, JobRemoved, LifeCycle, TaskLogged
 from flamenco_p2p.farm.ids import JobId, TaskKey

@@ -1,7 +1,5 @@
 """Commands and idle nodes import only what they need, so that they start fast."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

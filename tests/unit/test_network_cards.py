@@ -1,7 +1,5 @@
 """A computer is recognized by network cards that no other one has."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.data_folder import is_same_computer, is_unique

@@ -3,8 +3,6 @@
 Branches that a test of `sys.platform` or `os.name` keeps from Windows are exempt.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Fetching Blender, signing with a command, and what stops a release."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -6,8 +6,6 @@ its names, and must not come from a page of another site. The nodes of a locked 
 with a code to join it, may be on any network.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import secrets
@@ -217,7 +215,7 @@ class HostNames:
                 found = await asyncio.get_running_loop().getaddrinfo(
                     name, None, type=socket.SOCK_STREAM
                 )
-        except (OSError, ValueError):
+        except OSError, ValueError:
             # If the name server fails, keep the last answer. Flamenco's worker quits when refused.
             is_alias = resolved_s is not None
         else:

@@ -1,7 +1,5 @@
 """The web application of a node: its routes and middlewares."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from collections.abc import Awaitable, Callable

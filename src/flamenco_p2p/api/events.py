@@ -5,8 +5,6 @@ no history: after a lost connection, a client reads the present state and then f
 again. `stream_state` sends the whole state and then its changes, and can be resumed.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Set
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ request id. A request is forwarded only once: a node that gets a forwarded reque
 manager, or with status 421 and the header `NOT_MANAGER`, which clients never see.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import socket
@@ -282,7 +280,7 @@ class ManagerClient:
                     self._session, request.method, url, data=body, headers=headers
                 ) as answer:
                     return await self._relay_response(forwarded, answer)
-        except (aiohttp.ClientError, OSError, TimeoutError):
+        except aiohttp.ClientError, OSError, TimeoutError:
             response = forwarded.response
             if response is None or response.content_type == EVENT_STREAM_TYPE:
                 return response  # A stream's client reconnects, and gets the next manager.

@@ -1,7 +1,5 @@
 """Handlers that lock and unlock the farm, and admit or remove machines and people."""
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 from contextlib import suppress

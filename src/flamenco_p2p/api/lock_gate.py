@@ -5,8 +5,6 @@ request. A route without a declared role is refused for everybody. On a network 
 trust, an open farm treats all callers but its members as a locked farm treats strangers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncIterator

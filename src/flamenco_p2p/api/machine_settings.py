@@ -1,7 +1,5 @@
 """Handlers for the settings of one machine. A change is saved in its file, and applies at once."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from typing import Any, Final

@@ -3,8 +3,6 @@
 A node also collects the facts about the other machines, so that a page needs to ask only one node.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 from functools import partial
@@ -123,7 +121,7 @@ async def _remote_machine(app: web.Application, url: str, *, past: bool) -> wire
             app[NODE_CLIENT], "GET", address, timeout=timeout
         ) as response:
             return msgspec.json.decode(await response.read(), type=wire.Machine)
-    except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError):
+    except aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError:
         return None  # The node is off, or too old to have this route.
 
 

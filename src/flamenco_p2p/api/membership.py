@@ -1,7 +1,5 @@
 """Handlers for the farm's nodes: list them, accept farms, leave and stop."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Handlers for the farm's version, status and journal, and for the API's description."""
 
-from __future__ import annotations
-
 import asyncio
 import csv
 import io

@@ -5,8 +5,6 @@ plain text. And while the farm has no manager, workers get a response that they 
 `Routing` describes.
 """
 
-from __future__ import annotations
-
 import logging
 from contextlib import suppress
 from typing import Final

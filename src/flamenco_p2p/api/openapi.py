@@ -1,7 +1,5 @@
 """Render the routes and their records as an OpenAPI document."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 import re

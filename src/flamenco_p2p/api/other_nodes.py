@@ -1,7 +1,5 @@
 """Forward requests about one machine to its node, and record this machine's load."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Iterable

@@ -1,7 +1,5 @@
 """Run this program's commands for the page, so that a button does just what its command does."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Handlers for other nodes: connections, snapshots, job files, logs and pictures."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import logging
@@ -205,7 +203,7 @@ async def _send_encrypted(
             for at in range(0, len(piece), _WRITE_BYTES):
                 async with asyncio.timeout(WRITE_TIMEOUT_S):
                     await response.write(memoryview(piece)[at : at + _WRITE_BYTES])
-    except (OSError, EOFError, FarmError):
+    except OSError, EOFError, FarmError:
         streaming.disconnect(request)
 
 

@@ -3,8 +3,6 @@
 The report contains this node's log, which names its user's paths. So only that user gets it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from typing import Final

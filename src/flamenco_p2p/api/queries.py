@@ -4,8 +4,6 @@ Unknown parameters are ignored, as Flamenco ignores all of them. Without any kno
 whole list is returned, and the query is None. Invalid values raise `Refused`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime
 from enum import StrEnum
@@ -142,7 +140,7 @@ def _timestamp_ms(parameters: Mapping[str, str], name: str) -> int | None:
     try:
         instant = datetime.fromisoformat(text)
         return int((instant if instant.tzinfo else instant.astimezone()).timestamp() * 1000)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise Refused(
             f"`{name}` must be a time such as {clock.local_now():%Y-%m-%dT%H:%M}."
         ) from None

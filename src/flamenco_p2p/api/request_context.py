@@ -1,7 +1,5 @@
 """What handlers and middlewares share: the node's services, and the facts about a request."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import ipaddress

@@ -3,8 +3,6 @@
 It serves plain HTTP and TLS on one port, and accepts an access link in front of any path.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import logging

@@ -3,8 +3,6 @@
 Each variable is stored as a setting with the name `variables.NAME`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """Send long responses in parts, and cache those that many clients request at once."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Hashable, Mapping

@@ -1,7 +1,5 @@
 """Handlers that list this node's networks, and give or withdraw the farm's trust in them."""
 
-from __future__ import annotations
-
 import asyncio
 from http import HTTPStatus
 

@@ -1,7 +1,5 @@
 """Handlers for workers, and for people who manage them: status, tags and sleep schedules."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from itertools import chain

@@ -1,7 +1,5 @@
 """Autostart on Linux: a unit of systemd, or an entry of the desktop where systemd cannot help."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import re

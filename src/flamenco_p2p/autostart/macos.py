@@ -1,7 +1,5 @@
 """Autostart on macOS: a LaunchAgent of the user, or a LaunchDaemon that starts with the machine."""
 
-from __future__ import annotations
-
 import getpass
 import os
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Autostart of the service with a user of its own: a system unit, which only root can change."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from pathlib import Path

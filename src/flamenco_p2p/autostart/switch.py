@@ -1,7 +1,5 @@
 """Switch the start of this machine's node at login on and off. All functions block."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager

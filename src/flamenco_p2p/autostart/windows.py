@@ -1,7 +1,5 @@
 """Autostart on Windows: a value in the registry, a batch file, or a scheduled task."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import re

@@ -4,8 +4,6 @@ Commands know the farm only through the node's API. Results go to stdout, notes 
 status is 0 for success, 1 if the job failed or the doctor found a problem, 2 for wrong input.
 """
 
-from __future__ import annotations
-
 import atexit
 import gc
 import os

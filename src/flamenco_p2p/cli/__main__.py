@@ -1,7 +1,5 @@
 """Runs the command line as `python -m flamenco_p2p.cli`."""
 
-from __future__ import annotations
-
 from flamenco_p2p.cli import main
 
 if __name__ == "__main__":

@@ -1,7 +1,5 @@
 """`flamenco-p2p addon`: writes, installs and removes the Blender add-on."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

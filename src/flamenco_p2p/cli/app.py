@@ -1,7 +1,5 @@
 """A start from the Start menu or the Mac's app, where no terminal shows why the node fails."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess
@@ -63,7 +61,7 @@ def has_only_a_desktop(platform: str, environ: Mapping[str, str], *, has_termina
 def _has_terminal() -> bool:
     try:
         os.get_terminal_size(2)  # on Windows, `isatty` is also true for NUL
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return True
 

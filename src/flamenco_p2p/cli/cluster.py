@@ -1,7 +1,5 @@
 """`nodes`, `forget`, `accept` and `home`: the farm's nodes, and which machines may join."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from types import SimpleNamespace
 from typing import Final

@@ -4,8 +4,6 @@ A command is a top-level function under `@click.command` or `@click.group`. The 
 docstring is its summary. Wheels, downloads and updates all contain the source files.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from pathlib import Path

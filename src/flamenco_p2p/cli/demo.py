@@ -5,8 +5,6 @@ meet another farm. The job's files are not copied, so no frame has to be deliver
 may be killed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil
@@ -186,7 +184,7 @@ def picture_size(path: Path) -> tuple[int, int] | None:
         with Image.open(path) as image:
             image.load()
             return image.size
-    except (OSError, SyntaxError):  # `SyntaxError`: a PNG that is cut off at certain places
+    except OSError, SyntaxError:  # `SyntaxError`: a PNG that is cut off at certain places
         return None
 
 

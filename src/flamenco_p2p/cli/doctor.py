@@ -4,8 +4,6 @@
 be read in time counts as unknown, and a node that does not answer is a fact. Most of them block.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re
@@ -168,7 +166,7 @@ async def _failing_workers(url: str) -> tuple[FailingWorker, ...]:
     try:
         async with asyncio.timeout(ANSWER_TIMEOUT_S), FarmClient(url) as farm:
             workers = (await farm.call(routes.FETCH_WORKERS, query={"search": ""})).workers
-    except (FarmError, TimeoutError):  # other checks report it
+    except FarmError, TimeoutError:  # other checks report it
         return ()
     return tuple(
         FailingWorker(name=one.name, trouble=one.trouble, wake_command=wake_command(one))

@@ -3,8 +3,6 @@
 A trick like this stays if it saves half a second for a single frame, or 2 % of a realistic job.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Turns the errors of commands into one sentence and an exit status, without a traceback."""
 
-from __future__ import annotations
-
 import errno
 import io
 import os
@@ -59,7 +57,7 @@ class ErrorReportingGroup(click.Group):
         except click.ClickException as error:
             error.message = escape_controls(error.message)  # type: ignore[misc]  # it quotes the input
             raise
-        except (click.exceptions.Exit, click.Abort):
+        except click.exceptions.Exit, click.Abort:
             raise
         except KeyboardInterrupt:
             context.exit(EXIT_INTERRUPTED)

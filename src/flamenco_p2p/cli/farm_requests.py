@@ -3,8 +3,6 @@
 `--json` prints what the node has sent, never a record encoded again: the node may be newer.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress

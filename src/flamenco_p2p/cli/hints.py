@@ -1,7 +1,5 @@
 """Writes commands in hints as they can be typed now: with the program's path and data folder."""
 
-from __future__ import annotations
-
 import functools
 import os
 import re

@@ -1,7 +1,5 @@
 """The command by which the downloads' scripts and the add-on call the installer."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import Final

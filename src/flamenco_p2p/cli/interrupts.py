@@ -1,7 +1,5 @@
 """How Ctrl+C and other signals end a command."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Iterator

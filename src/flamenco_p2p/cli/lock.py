@@ -1,7 +1,5 @@
 """`lock`, `unlock`, `access`, `admit`, `invite`, `join`, `remove` and `links`: a locked farm."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from typing import Final, TypeVar

@@ -1,7 +1,5 @@
 """Options and arguments that several commands share, and their shell completion."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Iterable

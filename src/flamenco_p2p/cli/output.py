@@ -4,8 +4,6 @@ Names, comments and logs come from other people and machines, so everything prin
 control characters as text: they could manipulate the terminal.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from datetime import datetime
@@ -141,7 +139,7 @@ def ago(instant: str) -> str:
     """Return how long ago an RFC 3339 time was; empty if it is not one."""
     try:
         seconds = (clock.local_now() - datetime.fromisoformat(instant)).total_seconds()
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return ""
     return age_text(seconds) if seconds >= 60 else "just now"
 

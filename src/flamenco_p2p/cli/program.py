@@ -1,7 +1,5 @@
 """The options of the program itself, and the group of all its commands."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

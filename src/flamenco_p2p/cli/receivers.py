@@ -1,7 +1,5 @@
 """The options and arguments with which `hooks` and `provider` name an address or a command."""
 
-from __future__ import annotations
-
 import math
 import secrets
 from pathlib import Path

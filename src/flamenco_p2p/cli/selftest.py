@@ -3,8 +3,6 @@
 That node connects to no other. For a report of a problem, the machine's own node is examined, too.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import platform

@@ -1,7 +1,5 @@
 """The report of `selftest`: Markdown, without private data."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress

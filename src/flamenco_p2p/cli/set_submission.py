@@ -1,7 +1,5 @@
 """What `submit` reads, prints and waits for with several jobs, or with `--changed`."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

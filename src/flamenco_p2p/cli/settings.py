@@ -1,7 +1,5 @@
 """`settings` and `variables`: show and change the settings of the whole farm."""
 
-from __future__ import annotations
-
 import sys
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """`status`: the farm's manager, nodes, jobs, workers and problems."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace

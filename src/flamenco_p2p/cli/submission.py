@@ -1,7 +1,5 @@
 """`flamenco-p2p submit`: submits a job, and shows its progress with `--wait`."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import math

@@ -1,7 +1,5 @@
 """Lay out the views of jobs and sets as lines, and describe machines."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Prints tables and coloured text with `rich`, which is slow to import."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """Which node a command is for: the options `--manager` and `--data-dir`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Commands that list and change the machines that render."""
 
-from __future__ import annotations
-
 from http import HTTPStatus
 from typing import Any, Final
 

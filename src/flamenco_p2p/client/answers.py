@@ -1,7 +1,5 @@
 """The records that released methods return. What Flamenco's manager lacks has a default."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

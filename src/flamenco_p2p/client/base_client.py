@@ -1,7 +1,5 @@
 """Call the routes of a node, as they are declared."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping
 from typing import Any, Final, Generic, Self, TypedDict, TypeVar, Unpack, cast, get_args
 
@@ -84,7 +82,7 @@ class BaseClient:
 
     async def pages(
         self, route: Route[None, T], *ids: str, **options: Unpack[CallOptions]
-    ) -> AsyncGenerator[Reply[T], None]:
+    ) -> AsyncGenerator[Reply[T]]:
         """Yield the pages of a route whose answer names the `next` one."""
         while True:
             yield (page := await self.send(route, *ids, **options))

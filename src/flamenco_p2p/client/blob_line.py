@@ -4,8 +4,6 @@ On the event loop, the same bytes need three times the processor time. The threa
 and sleeps until many bytes have arrived, because each time it wakes it needs Python's lock.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing, suppress
 from http.client import HTTPConnection, HTTPException, HTTPResponse

@@ -1,7 +1,5 @@
 """HTTP with one node: a session that stays open, time limits, and errors for people."""
 
-from __future__ import annotations
-
 import math
 import ssl
 from base64 import b64encode

@@ -1,7 +1,5 @@
 """The ways in which a call to the farm can fail."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Final

@@ -1,7 +1,5 @@
 """Requests about a locked farm."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from flamenco_p2p import routes

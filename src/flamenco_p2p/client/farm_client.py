@@ -4,8 +4,6 @@
 `FarmUnreachable`, `FarmSaid` or `StrangeAnswer`.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Iterable, Mapping
 from typing import Any
 
@@ -126,7 +124,7 @@ class FarmClient(
 
     async def events(
         self, topics: Iterable[str], *, first: str = ""
-    ) -> AsyncGenerator[tuple[str, AnyJson], None]:
+    ) -> AsyncGenerator[tuple[str, AnyJson]]:
         """Yield events (name and data) until the node ends the stream.
 
         `first`: the name of an event without data that says that the stream is open.

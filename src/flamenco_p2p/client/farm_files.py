@@ -1,7 +1,5 @@
 """The methods of `FarmClient` for the files of jobs: submission, upload and download."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import suppress
 from operator import itemgetter
@@ -87,7 +85,7 @@ class FileMethods(BaseClient):
         """Tell the node that its user has all results of a job, also those of a lost folder."""
         await self.send(routes.FORGET_LOST_FOLDER, job, token=token)
 
-    async def job_outputs(self, job: str) -> AsyncGenerator[AnyJson, None]:
+    async def job_outputs(self, job: str) -> AsyncGenerator[AnyJson]:
         """Yield the results of a job whose files the farm copies."""
         query: dict[str, str] = {}
         identity = itemgetter("task_id", "epoch", "path")  # two nodes may have other versions of it
@@ -108,7 +106,7 @@ class FileMethods(BaseClient):
         """Return how much space the files of jobs take on the node's disk, and for which jobs."""
         return await self._json(routes.FETCH_NODE_FILES)
 
-    async def download(self, url: str) -> AsyncGenerator[bytes, None]:
+    async def download(self, url: str) -> AsyncGenerator[bytes]:
         """Yield a log, picture or result of this node in chunks, by its `url`."""
         async with self._node.stream(url) as chunks:
             async for chunk in chunks:

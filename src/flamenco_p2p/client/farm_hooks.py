@@ -1,7 +1,5 @@
 """The methods of `FarmClient` for hooks."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

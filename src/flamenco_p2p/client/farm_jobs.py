@@ -1,7 +1,5 @@
 """The methods of `FarmClient` for job types, jobs and tasks."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from typing import Any
 
@@ -71,7 +69,7 @@ class JobMethods(BaseClient):
         """Return how long machines worked on a job, and on the last job with the same file."""
         return await self._json(routes.FETCH_MACHINE_TIME, job)
 
-    async def said_in_logs(self, job: str, text: str) -> AsyncGenerator[AnyJson, None]:
+    async def said_in_logs(self, job: str, text: str) -> AsyncGenerator[AnyJson]:
         """Yield the tasks of a job whose logs contain a text; upper and lower case are the same."""
         async for page in self.pages(routes.SEARCH_JOB_LOGS, job, query={"text": text}):
             for task in page.json["tasks"]:

@@ -1,7 +1,5 @@
 """The methods of `FarmClient` for `import` and `export`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from flamenco_p2p import routes

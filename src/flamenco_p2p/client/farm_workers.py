@@ -1,7 +1,5 @@
 """The methods of `FarmClient` for workers and their tags."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ It encrypts in a locked farm, on a foreign network, and through a relay.
 Every request to another node goes through `lines_of` its own node, so none can be forgotten.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import socket
@@ -246,7 +244,7 @@ class Lines:
             # that drops packets, its requests then never fail in another way.
             self.on_unanswered(url)
             raise
-        except (aiohttp.ClientError, OSError):
+        except aiohttp.ClientError, OSError:
             self.report_failure(url)
             raise
 
@@ -258,7 +256,7 @@ async def probe(url: URL) -> bytes:
             transport, _ = await asyncio.get_running_loop().create_connection(
                 asyncio.Protocol, *_place(url), ssl=client_context(), server_hostname=SERVER_NAME
             )
-    except (ConnectionError, TimeoutError):
+    except ConnectionError, TimeoutError:
         raise
     except OSError as error:  # callers must not take it for an error of their disk
         raise ConnectionError(str(error)) from error

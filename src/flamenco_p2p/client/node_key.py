@@ -5,8 +5,6 @@ from the certificate. The answering node reads it from a signature that names th
 is worthless anywhere else. Client certificates would need a new context for each change of members.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os
@@ -92,7 +90,7 @@ class NodeKey:
             raw = base64.b64decode(proof, validate=True)
             sender = raw[:KEY_BYTES]
             VerifyKey(sender).verify(_PURPOSE + sender + self.public, raw[KEY_BYTES:])
-        except (ValueError, CryptoError):
+        except ValueError, CryptoError:
             return b""
         return sender
 
@@ -132,7 +130,7 @@ def sign_with_link(link_key: str, message: bytes) -> bytes:
 def is_signed_by_link(verifier: str, message: bytes, signature: bytes) -> bool:
     try:
         VerifyKey(bytes.fromhex(verifier)).verify(message, signature)
-    except (ValueError, CryptoError):
+    except ValueError, CryptoError:
         return False
     return True
 

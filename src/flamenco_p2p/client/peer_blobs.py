@@ -1,7 +1,5 @@
 """Download blobs from other members of the farm."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Sequence
 from concurrent.futures import Executor
 
@@ -35,7 +33,7 @@ class PeerBlobs(PeerSession):
             raise StrangeAnswer(url, "it answered for other files")
         return availability
 
-    async def some(self, url: str, blobs: Sequence[Blob]) -> AsyncGenerator[bytes, None]:
+    async def some(self, url: str, blobs: Sequence[Blob]) -> AsyncGenerator[bytes]:
         """Download small blobs in one answer, which ends early if a blob was deleted."""
         left = sum(blob.size for blob in blobs)
         async with self.asked(
@@ -51,9 +49,7 @@ class PeerBlobs(PeerSession):
         """Tell a member that a scene is being submitted."""
         await self.call(url, routes.EXPECT_SCENE, body=scene)
 
-    async def offer(
-        self, url: str, blobs: Sequence[Blob], job_bytes: int
-    ) -> AsyncGenerator[None, None]:
+    async def offer(self, url: str, blobs: Sequence[Blob], job_bytes: int) -> AsyncGenerator[None]:
         """Make a member download at most `MAX_ASKED` blobs of a job; yield while it does.
 
         Closing the generator ends the download.

@@ -1,7 +1,5 @@
 """Exchange logs, preview pictures and thumbnails with other members of the farm."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """HTTP with other members of the farm: connections that stay open, time limits, errors."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from typing import Any, Final, Self, TypeVar, cast

@@ -1,7 +1,5 @@
 """Ask another member of the farm what it sees in a shared folder."""
 
-from __future__ import annotations
-
 from flamenco_p2p import routes
 from flamenco_p2p.client.errors import suppress_status
 from flamenco_p2p.client.peer_session import PeerSession

@@ -1,7 +1,5 @@
 """Ask other members of the farm about their programs. All functions raise `FarmError`."""
 
-from __future__ import annotations
-
 from typing import TypeVar
 
 from flamenco_p2p import routes

@@ -1,7 +1,5 @@
 """Decode a node's stream of server-sent events."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -5,8 +5,6 @@ Flamenco's own manager answers at once. Every method raises `FarmUnreachable`, `
 `StrangeAnswer`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

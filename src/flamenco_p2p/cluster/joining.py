@@ -3,8 +3,6 @@
 A person waits for the result, so each failure is named at once, and nothing is tried later.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

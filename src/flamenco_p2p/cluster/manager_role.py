@@ -1,7 +1,5 @@
 """Run the manager while this node is the leader, with its regular tasks for the cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Decide which nodes this node accepts, and keep what it knows about them."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

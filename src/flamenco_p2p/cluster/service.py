@@ -1,7 +1,5 @@
 """This node's part in the cluster: builds its parts, connects them, starts and stops them."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

@@ -1,7 +1,5 @@
 """Snapshots of this node's tables: make them, send them to other nodes, and download them."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import logging

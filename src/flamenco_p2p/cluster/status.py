@@ -1,7 +1,5 @@
 """The state of the cluster for the API: the manager, the nodes, and what is missing and why."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress

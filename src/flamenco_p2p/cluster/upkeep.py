@@ -1,7 +1,5 @@
 """A member's regular tasks, and leaving the farm for good or for a sleep."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable

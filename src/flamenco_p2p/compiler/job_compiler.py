@@ -3,8 +3,6 @@
 Nothing here blocks or decodes more than a small header; pages of tasks pass through as bytes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

@@ -3,8 +3,6 @@
 The folders are read for every request, so that changes to scripts take effect at once.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Sequence
@@ -78,7 +76,7 @@ def read_modules(folders: Sequence[Path]) -> dict[str, str]:
                 try:
                     content = path.read_bytes()
                     text = _source_text(content)
-                except (OSError, UndecodableText):
+                except OSError, UndecodableText:
                     continue
                 free_bytes -= len(content)
                 name = path.relative_to(folder).as_posix()

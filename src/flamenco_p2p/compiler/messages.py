@@ -4,8 +4,6 @@ A message is a frame: a 4-byte length, a kind byte, a payload. `job_compiler` is
 `script_runner` the child's.
 """
 
-from __future__ import annotations
-
 import struct
 from datetime import datetime
 from typing import Final

@@ -4,8 +4,6 @@ It reads requests from stdin and writes answers to stdout, one after the other. 
 when it takes too long, and it ends when stdin is closed.
 """
 
-from __future__ import annotations
-
 import gc
 import hashlib
 import os
@@ -354,7 +352,7 @@ def _zone_file(name: str) -> Path | None:
 
     try:
         zoneinfo.ZoneInfo(name)  # refuses names that lead out of the zone folders
-    except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
+    except zoneinfo.ZoneInfoNotFoundError, ValueError, OSError:
         return None
     places = (Path(folder, name) for folder in _zone_folders(zoneinfo.TZPATH))
     return next((place for place in places if place.is_file()), None)
@@ -373,7 +371,7 @@ def _offset_minutes(request: CompileRequest) -> float | None:
 
     try:
         offset = request.created.astimezone(zoneinfo.ZoneInfo(request.time_zone)).utcoffset()
-    except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
+    except zoneinfo.ZoneInfoNotFoundError, ValueError, OSError:
         return None
     return offset.total_seconds() / 60 if offset else 0
 

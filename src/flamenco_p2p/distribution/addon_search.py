@@ -1,7 +1,5 @@
 """Finds the add-on in this user's Blenders by its files, enabled or not. All functions block."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import closing, suppress
@@ -55,7 +53,7 @@ def _is_addon(folder: Path) -> bool:
     """Raises `OSError`. Windows may keep the folder of an add-on that Blender has uninstalled."""
     try:
         (folder / "__init__.py").stat()
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return False
     return True
 

@@ -5,8 +5,6 @@ extension's manifest in this folder. So there is only one add-on, and nobody can
 one.
 """
 
-from __future__ import annotations
-
 import base64
 import csv
 import hashlib

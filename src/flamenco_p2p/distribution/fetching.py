@@ -4,8 +4,6 @@ Only files whose hashes come with this program are used: `packages.txt` has thos
 PyPI, and `pythons.txt` those of Python and its libraries on conda-forge.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import posixpath

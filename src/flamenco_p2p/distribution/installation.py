@@ -3,8 +3,6 @@
 `installer` puts the program in its folder; this module does the rest. On Windows, `setup.nsi` does.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

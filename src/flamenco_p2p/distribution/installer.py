@@ -4,8 +4,6 @@ A whole version starts after a failure or a kill at any step; `README.md` lists 
 functions block.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Downloads from a package registry, or from the mirror that a variable names. Methods block."""
 
-from __future__ import annotations
-
 import base64
 import os
 import ssl
@@ -59,7 +57,7 @@ class Mirror:
             except OSError as error:
                 cause = getattr(error, "reason", error)
                 reason = getattr(cause, "strerror", None) or str(cause)  # without its number
-            except (ValueError, HTTPException):  # their texts may quote a link with a password
+            except ValueError, HTTPException:  # their texts may quote a link with a password
                 reason = "invalid address or incomplete answer"
         raise Conflict(
             f"The node cannot download from {urlsplit(url).hostname} ({reason}).", remedy=remedy

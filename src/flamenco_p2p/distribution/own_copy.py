@@ -3,8 +3,6 @@
 All functions block.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import sysconfig

@@ -4,8 +4,6 @@ It is put together in memory, so any system can make it for any other: Windows h
 a mark for executable files. The same files give the same bytes. All functions block.
 """
 
-from __future__ import annotations
-
 import fnmatch
 import gzip
 import hashlib

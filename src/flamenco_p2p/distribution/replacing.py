@@ -3,8 +3,6 @@
 All functions block, and raise `OSError`.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -4,8 +4,6 @@ Jobs run as that user, so root runs nothing that the user can write: the program
 and the data folder, with the updates in it, to the user. All functions block.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

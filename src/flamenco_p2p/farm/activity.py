@@ -1,7 +1,5 @@
 """Why a job's state has last changed. Its activity says so in words."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from flamenco_p2p.common.notices import causes

@@ -1,7 +1,5 @@
 """Records about the check of frames that a job takes from earlier versions."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct

@@ -1,7 +1,5 @@
 """The farm's nodes as people and the API see them."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final, Literal
 

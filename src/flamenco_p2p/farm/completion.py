@@ -1,7 +1,5 @@
 """Records of what a completed attempt has measured."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from msgspec import Meta, Struct

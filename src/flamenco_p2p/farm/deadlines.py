@@ -1,7 +1,5 @@
 """Records of whether a job is done by its deadline, and of the fewer samples that are offered."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

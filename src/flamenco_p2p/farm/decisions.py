@@ -8,8 +8,6 @@ applied twice, or its rows merged with another branch of history, with the same 
 be added with a default; they are never renamed, retyped or reused.
 """
 
-from __future__ import annotations
-
 from functools import reduce
 from operator import or_
 from typing import TYPE_CHECKING, Final, Protocol

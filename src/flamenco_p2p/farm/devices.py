@@ -1,7 +1,5 @@
 """Records of what a Blender can render with, and of what a job's scene needs."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from enum import StrEnum

@@ -3,8 +3,6 @@
 `wire/events` defines their form for clients.
 """
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from flamenco_p2p.farm.files import Checkout, ReplicaState

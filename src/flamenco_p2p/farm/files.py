@@ -5,8 +5,6 @@ delivered to the output folder on the artist's machine. Only that node knows the
 path; the farm knows a random id for it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from enum import IntEnum, StrEnum

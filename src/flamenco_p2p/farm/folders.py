@@ -1,7 +1,5 @@
 """Records of what an output folder has at present. Frames are texts such as "1-8,13"."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from flamenco_p2p.farm.job_views import Action, JobNotice

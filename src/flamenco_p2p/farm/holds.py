@@ -1,7 +1,5 @@
 """Records about holds: frames with the same picture, of which one is rendered."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from msgspec import Meta, Struct, structs

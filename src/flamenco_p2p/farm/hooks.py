@@ -1,7 +1,5 @@
 """Hooks: commands and addresses that get the farm's events, and their progress."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final, NamedTuple
 

@@ -8,8 +8,6 @@ of a submission are numbered from 1. Tasks that are added later have random numb
 `FIRST_ADDED_TASK` on, so that two parts of a farm do not use the same ones.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final, NamedTuple, NewType
 

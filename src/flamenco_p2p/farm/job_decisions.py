@@ -5,8 +5,6 @@ The rules for them are in `farm/decisions`. "From … on" names the level that a
 and a `cause` for older levels, and words the `activity` if that only repeats their code.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from msgspec import UNSET, Struct, UnsetType, field

@@ -1,7 +1,5 @@
 """Records of reports about jobs: why they wait, when they may be done, what went wrong."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, NamedTuple
 

@@ -1,7 +1,5 @@
 """What people see of a job or a set. The node makes it; page, panel and terminal lay it out."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Records of jobs, tasks and attempts. Times are in milliseconds since 1970."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, Final
 

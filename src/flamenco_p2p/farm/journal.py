@@ -1,7 +1,5 @@
 """Records for the farm's journal: who requested a change, and its entries."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

@@ -1,7 +1,5 @@
 """Records about kept frames: those that a job takes from an earlier version of its scene."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Records about kept scenes: Cycles prepares a scene once for many frames, with equal pixels."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from msgspec import Meta, Struct

@@ -4,8 +4,6 @@ All members raise the level at the same log entry (`RaiseLevel`), once every mem
 new column, decision, field with a meaning or kind of entry needs a new level.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 FIRST_LEVEL: Final = 7

@@ -1,7 +1,5 @@
 """Who may use a locked farm: its machines by their keys, and other people by links with a role."""
 
-from __future__ import annotations
-
 from enum import IntEnum
 from typing import Final, Literal
 

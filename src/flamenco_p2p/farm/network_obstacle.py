@@ -1,7 +1,5 @@
 """The lines and buttons with which panel, page and `status` explain a closed or open network."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from msgspec import Struct

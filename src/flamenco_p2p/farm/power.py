@@ -1,7 +1,5 @@
 """A machine's plan for when the queue is done, as the farm stores and shows it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from enum import StrEnum

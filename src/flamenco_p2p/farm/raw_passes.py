@@ -3,8 +3,6 @@
 A later version that only has another look finishes the frame again from them.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct

@@ -1,7 +1,5 @@
 """Records of the programs that machines copy from each other: Blender, FFmpeg and this one."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Awaitable, Callable
 from enum import StrEnum

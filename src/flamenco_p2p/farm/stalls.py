@@ -1,7 +1,5 @@
 """Records of the transfers that jobs wait for. They are observed, and never replicated."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from msgspec import Struct

@@ -5,8 +5,6 @@ go back, not even after a machine with a wrong clock has managed the farm. If a 
 the time of day, the stamp ends with how far.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from flamenco_p2p.farm.ids import NodeId

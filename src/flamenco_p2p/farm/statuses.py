@@ -1,7 +1,5 @@
 """Statuses as the API has them, and the few stored states from which they are derived."""
 
-from __future__ import annotations
-
 from enum import IntEnum, StrEnum
 
 

@@ -1,7 +1,5 @@
 """What a task is, and the form in which decisions carry tasks."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from msgspec import Struct

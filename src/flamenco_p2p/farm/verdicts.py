@@ -1,7 +1,5 @@
 """What second attempts have found out about suspicious frames."""
 
-from __future__ import annotations
-
 from enum import IntEnum
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Records of workers, their tags and their sleep schedules."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Reads the add-ons and colour management that a job has brought from the artist's Blender."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Open a .blend without Blender, and recognize files whose content is missing."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import zlib
@@ -37,7 +35,7 @@ def read_blender_version(path: Path) -> tuple[int, int] | None:
     try:
         with open_blend(path) as (content, _):
             return blend_header.blender_version_of(content.read(HEADER_BYTES))
-    except (zstandard.ZstdError, gzip.BadGzipFile, zlib.error, EOFError):
+    except zstandard.ZstdError, gzip.BadGzipFile, zlib.error, EOFError:
         return None
 
 

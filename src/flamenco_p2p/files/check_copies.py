@@ -5,8 +5,6 @@ folder for the copies beside its .blend. Machines mount the shared folder at dif
 copy is named after only the end of the new picture's path.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from pathlib import Path
 

@@ -4,8 +4,6 @@ A copy counts as complete once it has its description file, which is written las
 All methods block.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import stat

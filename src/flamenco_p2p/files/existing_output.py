@@ -5,8 +5,6 @@ replaced or set aside, so nothing changes in the folder before the result arrive
 blocks.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path

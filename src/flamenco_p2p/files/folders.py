@@ -1,7 +1,5 @@
 """Operations on whole folders that differ between systems: create, delete, show and protect."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

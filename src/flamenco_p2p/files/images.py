@@ -3,8 +3,6 @@
 The check notices interrupted writes; it does not judge the picture. Everything here blocks.
 """
 
-from __future__ import annotations
-
 import errno
 import logging
 import re
@@ -106,13 +104,13 @@ def _check_by_decoding(file: BinaryIO) -> ImageState:
     try:
         with Image.open(file, formats=IMAGE_FORMATS) as image:
             image.load()
-    except (UnidentifiedImageError, Image.DecompressionBombError, Image.DecompressionBombWarning):
+    except UnidentifiedImageError, Image.DecompressionBombError, Image.DecompressionBombWarning:
         return ImageState.UNKNOWN
     except OSError as error:
         if error.errno is not None:
             raise
         return ImageState.BROKEN
-    except (SyntaxError, ValueError, EOFError, struct.error):
+    except SyntaxError, ValueError, EOFError, struct.error:
         return ImageState.BROKEN
     return ImageState.WHOLE
 
@@ -188,7 +186,7 @@ def _check_exr(file: BinaryIO, size: int) -> ImageState:
             return ImageState.WHOLE
         file.seek(max(table) + 4)  # The last chunk begins with its row number; its size follows.
         return ImageState.WHOLE if file.tell() + 4 + _number(file) <= size else ImageState.BROKEN
-    except (struct.error, KeyError, IndexError):
+    except struct.error, KeyError, IndexError:
         return ImageState.BROKEN
 
 
@@ -231,7 +229,7 @@ def name_artists_file(
                     disk.flush(part)
                 disk.replace(part, path)
         # Wrong metadata is no reason to lose a picture.
-        except (OSError, ValueError, struct.error):
+        except OSError, ValueError, struct.error:
             part.unlink(missing_ok=True)
 
 

@@ -9,8 +9,6 @@ Nothing is written outside the folder, nor below the mount point of a disk that 
 Everything here blocks, so call it through `drives.run`.
 """
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import itertools
@@ -313,7 +311,7 @@ def _on_disk(disk: Path | None, folder: Path, path: str) -> Iterator[None]:
     missing = [one for one in (folder / path).parents if not os.path.lexists(one)]
     try:
         yield
-    except (DiskNotMounted, OSError):
+    except DiskNotMounted, OSError:
         if disk is not None and not is_mounted(disk):
             for one in missing:
                 with suppress(OSError):

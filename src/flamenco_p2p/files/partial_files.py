@@ -4,8 +4,6 @@ They have no leading dot: Samba marks such a file as hidden, and the mark can ou
 Nor do they contain the final name, so that no pattern for a sequence of frames finds them.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from contextlib import suppress

@@ -3,8 +3,6 @@
 The work goes through `system/drives`, because the drives with these files may hang.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path

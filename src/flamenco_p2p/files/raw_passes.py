@@ -5,8 +5,6 @@ rendering. The folder is only a cache, so its files may vanish at any moment. A 
 passes is rendered as usual.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import threading

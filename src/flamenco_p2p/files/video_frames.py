@@ -1,7 +1,5 @@
 """Tell whether a finished PNG file is as good as the one that a render would save for a video."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 
@@ -42,5 +40,5 @@ def suits_video(path: Path, needed: PixelFormat) -> bool:
             return found["mode"] == needed["mode"]
         with Image.open(path, formats=["PNG"]) as picture:
             return picture.getchannel("A").getextrema()[0] == _OPAQUE
-    except (OSError, ValueError, Image.DecompressionBombError):
+    except OSError, ValueError, Image.DecompressionBombError:
         return False

@@ -1,7 +1,5 @@
 """Send notifications about jobs to a chat room, through its webhook."""
 
-from __future__ import annotations
-
 import re
 from base64 import b64encode
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """What the integrations, hooks and the provider use of their node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING

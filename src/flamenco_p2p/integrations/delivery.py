@@ -1,7 +1,5 @@
 """What hooks and notifications share: the loop that runs them, their errors, and HTTP requests."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import socket

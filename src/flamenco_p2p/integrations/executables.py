@@ -3,8 +3,6 @@
 Only this machine's user can write them, so nobody on the network can make a hook run a program.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Send notifications about jobs by mail, one message per person."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import logging

@@ -4,8 +4,6 @@ Events are not stored: most events are lost while the broker is unreachable. Lin
 never sent.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

@@ -6,8 +6,6 @@ manager fails right after a notification, the next one may send it again. Recipi
 something keep a position of their own, so that they hold up nobody.
 """
 
-from __future__ import annotations
-
 import hashlib
 import logging
 from collections.abc import Awaitable, Callable, Sequence

@@ -1,7 +1,5 @@
 """Hands a message to the address or command of a hook or provider. Raises `DeliveryFailed`."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Puts the integrations of a node together."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from concurrent.futures import Executor
 

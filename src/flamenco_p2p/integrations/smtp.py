@@ -1,7 +1,5 @@
 """Send messages to a mail server, in a thread."""
 
-from __future__ import annotations
-
 import smtplib
 import socket
 import ssl

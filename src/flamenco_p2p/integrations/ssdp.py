@@ -5,8 +5,6 @@ networks, and answers with one datagram per address. Nothing is authenticated: w
 addresses themselves.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import socket

@@ -1,7 +1,5 @@
 """Checks what scripts pass, so that a mistake is named with its argument."""
 
-from __future__ import annotations
-
 import math
 import os
 import re

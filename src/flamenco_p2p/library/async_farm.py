@@ -1,7 +1,5 @@
 """A farm, for scripts with `asyncio`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Sequence
 from contextlib import aclosing
@@ -134,7 +132,7 @@ class AsyncFarm:
         """Return the farm's status, such as "idle" or "active"."""
         return await self.call(FarmClient.farm_status)
 
-    async def events(self, *topics: str) -> AsyncGenerator[Event, None]:
+    async def events(self, *topics: str) -> AsyncGenerator[Event]:
         """Yield the events of these topics, or of all, without an end.
 
         The first one is named "connected". It comes again when events may have been missed.

@@ -1,7 +1,5 @@
 """A job, for scripts with `asyncio`."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math
@@ -181,7 +179,7 @@ class AsyncJob(JobFields):
         await self._members.call(self._load, patience_s=math.inf)
         return self.is_finished
 
-    async def changes(self) -> AsyncGenerator[Self, None]:
+    async def changes(self) -> AsyncGenerator[Self]:
         """Yield the job now and whenever its status or progress has changed, until it is finished.
 
         While no node answers, it waits.
@@ -239,7 +237,7 @@ class AsyncJob(JobFields):
         except TimeoutError:
             raise TimeoutError(f"After {timeout_s} s, {self._state()} {delay}".rstrip()) from None
 
-    async def _polls_until_delivered(self, notice: Say) -> AsyncGenerator[None, None]:
+    async def _polls_until_delivered(self, notice: Say) -> AsyncGenerator[None]:
         """Yield after each poll. A job may be reopened while its results are on their way."""
         ended_as = None
         while ended_as != self.status:

@@ -4,8 +4,6 @@ Each call runs in an event loop of its own, in another thread. So it also works 
 already, as in a notebook, from several threads, and after a fork; and there is nothing to close.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading
@@ -69,7 +67,7 @@ def _run(call: Coroutine[Any, Any, T]) -> T:
         return _result(asyncio.run_coroutine_threadsafe(call, loop))
 
 
-def _iterate(items: AsyncGenerator[T, None]) -> Generator[T, None, None]:
+def _iterate(items: AsyncGenerator[T]) -> Generator[T]:
     async def next_item() -> list[T]:
         async for item in items:
             return [item]
@@ -123,7 +121,7 @@ class Job(JobFields):
     def _twin(self) -> AsyncJob:
         return AsyncJob(self._members, self.data, self._output)
 
-    def changes(self) -> Generator[Job, None, None]:
+    def changes(self) -> Generator[Job]:
         """Yield the job now and whenever its status or progress changes, until it is finished."""
         for twin in _iterate(self._twin().changes()):
             self.data = twin.data
@@ -222,7 +220,7 @@ class Farm:
         """Return the farm's status, such as "idle" or "active"."""
         return _run(self._farm.status())
 
-    def events(self, *topics: str) -> Generator[Event, None, None]:
+    def events(self, *topics: str) -> Generator[Event]:
         """Yield the events of these topics, or of all, without an end.
 
         The first one is named "connected". It comes again when events may have been missed.

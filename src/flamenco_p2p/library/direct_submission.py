@@ -4,8 +4,6 @@ The same code (`flamenco_p2p.submit`) runs here: it uploads to the node that tak
 caches file hashes for this user. Loading it takes a while, so `node_submission` does that on use.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator, Callable, Iterable

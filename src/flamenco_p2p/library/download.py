@@ -4,8 +4,6 @@ A call to the folder needs a thread of its own (`system/drives`), which costs mo
 frame does. So a result takes only one call, and a further one for each large piece.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter

@@ -1,7 +1,5 @@
 """What a person asks `submit` for, and the Blender that reads the scene's settings."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -3,8 +3,6 @@
 The functions raise `Refused` if nothing matches.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress

@@ -1,7 +1,5 @@
 """Reach a farm, listen to its events and follow its jobs, through restarts of its nodes."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator, Sequence
@@ -160,7 +158,7 @@ class Event(NamedTuple):
     data: dict[str, Any]
 
 
-async def all_events(target: Connectable, topics: Sequence[str]) -> AsyncGenerator[Event, None]:
+async def all_events(target: Connectable, topics: Sequence[str]) -> AsyncGenerator[Event]:
     """Yield events without an end."""
     while True:
         with suppress(FarmError):  # requests for the present state report it
@@ -178,7 +176,7 @@ async def follow_job(
     job: str,
     poll: Callable[[], Awaitable[bool]],
     on_events: Callable[[list[Event]], bool] | None = None,
-) -> AsyncGenerator[None, None]:
+) -> AsyncGenerator[None]:
     """Call `poll` every few seconds until it says that a job has ended; yield after each call.
 
     Events only make this faster, so a broken stream loses nothing. `on_events` gets the new ones of

@@ -4,8 +4,6 @@ This machine's node does the work, also across its restarts. Where none runs,
 `direct_submission` does.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager, suppress

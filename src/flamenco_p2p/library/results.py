@@ -5,8 +5,6 @@ without a node, they are downloaded here: existing results are skipped, and only
 downloaded earlier are replaced.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Mapping

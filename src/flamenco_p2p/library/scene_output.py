@@ -5,8 +5,6 @@ Frames that are there already are left out, or make room, as the scene's *Overwr
 as well.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any

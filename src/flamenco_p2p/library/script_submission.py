@@ -1,7 +1,5 @@
 """Submits a job for a script: without questions, and at another node if the first one fails."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Awaitable, Callable, Iterable, Mapping

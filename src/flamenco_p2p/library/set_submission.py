@@ -1,7 +1,5 @@
 """Submits one job, or several as a set: `plan` reads and checks all, `submit_set` sends them."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Iterable, Sequence

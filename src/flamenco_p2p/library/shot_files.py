@@ -1,7 +1,5 @@
 """Find the .blend files that a person means by files, folders and wildcards, and name them."""
 
-from __future__ import annotations
-
 import glob
 import os
 import re

@@ -4,8 +4,6 @@ All are checked before the first one goes. A file that is up to date is not even
 reads the results of another is out of date with it, and waits for it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections import Counter

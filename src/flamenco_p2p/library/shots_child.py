@@ -4,8 +4,6 @@ It reads a `ShotsOrder` from stdin, and writes a `ShotsSubmission` in a line aft
 stdin closes, it stops.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

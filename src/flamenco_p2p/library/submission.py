@@ -4,8 +4,6 @@ Blender reads the scene's settings, the person agrees to copy add-ons and to rep
 node gets the job. It scans and stores the files (`flamenco_p2p.submit`), as it does for the add-on.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

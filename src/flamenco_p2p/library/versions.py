@@ -3,8 +3,6 @@
 The submission decides that again, from the files that it has stored; comparisons are cached.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from operator import methodcaller

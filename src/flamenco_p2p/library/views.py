@@ -1,7 +1,5 @@
 """Get the views of jobs and sets from a node of any version."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from http import HTTPStatus
 from typing import Any, Final

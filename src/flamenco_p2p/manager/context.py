@@ -1,7 +1,5 @@
 """What the manager's parts have in common: the farm's state, and the ways to change it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

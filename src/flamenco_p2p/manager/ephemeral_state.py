@@ -6,8 +6,6 @@ except log lines is sent again within ten seconds. So a reader who follows a log
 miss some lines, but the log itself is complete.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 

@@ -5,8 +5,6 @@ checks. One pass through them is a *round*, and takes place every second. If a c
 round begins without it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Awaitable, Callable, Sequence

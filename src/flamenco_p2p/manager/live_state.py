@@ -4,8 +4,6 @@ The state is loaded at the start and updated by events. It also holds the epheme
 never replicated: when a worker was last seen, and how far its task is.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Set

@@ -1,7 +1,5 @@
 """The manager's part of a locked farm: locking, admitting and removing machines, and applicants."""
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 import secrets

@@ -5,8 +5,6 @@ once. All other state is in a `Manager`, which lasts for one *term*: until this 
 ceases to manage.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from dataclasses import dataclass

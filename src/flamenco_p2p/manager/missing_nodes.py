@@ -3,8 +3,6 @@
 It also says whether this machine can be disconnected while its own jobs are unfinished.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence, Set

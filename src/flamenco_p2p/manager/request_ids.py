@@ -3,8 +3,6 @@
 A repeated request derives the same ids, so each of its decisions takes effect only once.
 """
 
-from __future__ import annotations
-
 import hashlib
 
 from flamenco_p2p.farm.ids import RequestId

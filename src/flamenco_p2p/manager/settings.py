@@ -6,8 +6,6 @@ farm of one machine needs no setup. On a farm of several machines the manager st
 uploaded.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Callable, Collection, Iterator, Mapping
 

@@ -4,8 +4,6 @@ A client that was away names the last log entry that it knows, and any node can 
 changed since.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from itertools import islice
 from typing import Final

@@ -4,8 +4,6 @@ Speaks the few requests itself: Xlib ends the whole program when the server goes
 at logout.
 """
 
-from __future__ import annotations
-
 import asyncio
 import struct
 import sys

@@ -4,8 +4,6 @@ logind knows who is logged in at its screens, but seldom when they last used the
 this program's own user tells that.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os
@@ -135,7 +133,7 @@ class LinuxPresence:
         try:
             async with asyncio.timeout(_ANSWER_S):
                 return await self._desktop.look()
-        except (OSError, EOFError, DisplayError):  # TimeoutError is an OSError
+        except OSError, EOFError, DisplayError:  # TimeoutError is an OSError
             self._leave_desktop()
             return None
         except BaseException:  # cancelled: the next answer would be to the last question
@@ -254,7 +252,7 @@ class Bus:
         try:
             async with asyncio.timeout(within_s):
                 return await connection.call(message)
-        except (OSError, EOFError):  # TimeoutError is one
+        except OSError, EOFError:  # TimeoutError is one
             return None
 
     async def property(self, service: str, path: str, name: str) -> Any:

@@ -1,7 +1,5 @@
 """Find out whether somebody uses a Mac."""
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import re

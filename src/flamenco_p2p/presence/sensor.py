@@ -1,7 +1,5 @@
 """Find out whether a person uses this machine, or another program needs it, as for a render."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

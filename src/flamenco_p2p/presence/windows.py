@@ -1,7 +1,5 @@
 """Find out whether somebody uses a machine with Windows."""
 
-from __future__ import annotations
-
 import ctypes
 from collections.abc import Collection
 from typing import Any, Final, NamedTuple

@@ -4,8 +4,6 @@
 have arrived before the next `Tick`: after a stall, they show that the leader is alive.
 """
 
-from __future__ import annotations
-
 from typing import assert_never
 
 from flamenco_p2p.farm.ids import NodeId

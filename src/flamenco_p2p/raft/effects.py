@@ -6,8 +6,6 @@ reports that everything up to this token is durable. A `Send` must not leave bef
 it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import Enum
 

@@ -3,8 +3,6 @@
 If too few voters are alive for an election, `takeover` decides.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from flamenco_p2p.raft.messages import Envelope, TimeoutNow, VoteRequest, VoteResponse

@@ -1,7 +1,5 @@
 """A follower's part in log replication: append the leader's entries and acknowledge them."""
 
-from __future__ import annotations
-
 from msgspec import structs
 
 from flamenco_p2p.raft.effects import FetchSnapshot, SnapshotFetched

@@ -1,7 +1,5 @@
 """The leader's record of one member: how far its log is, and when it was heard."""
 
-from __future__ import annotations
-
 from collections import deque
 
 from msgspec import Struct, field

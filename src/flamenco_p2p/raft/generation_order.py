@@ -3,8 +3,6 @@
 The order is total and depends only on the two lineages, so any two leaders agree on it.
 """
 
-from __future__ import annotations
-
 from flamenco_p2p.raft.types import Generation, GenerationId, Lineage, Segment
 
 MAX_GENERATIONS = 256

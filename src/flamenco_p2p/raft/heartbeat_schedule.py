@@ -4,8 +4,6 @@ Each wake-up of an idle process costs far more than the message that it sends. A
 announces the pause that follows, so it counts as contact until the next one is due.
 """
 
-from __future__ import annotations
-
 from flamenco_p2p.raft.state import State
 
 HEARTBEAT_S = 0.1

@@ -3,8 +3,6 @@
 Only the newest entries are in memory. The driver reads older ones from the disk.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The state from which the core starts: what the driver read from disk, and a random source."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from msgspec import Struct

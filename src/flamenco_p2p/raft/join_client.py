@@ -5,8 +5,6 @@ single node sends only the rows that the other side lacks. Both give up durable 
 effect is committed on the other side.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 It adds their rows to its log and accepts them once these rows are committed.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from msgspec import Struct

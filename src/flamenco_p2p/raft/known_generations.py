@@ -1,7 +1,5 @@
 """Other generations that this node has heard of, and which of them it should join."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from msgspec import structs

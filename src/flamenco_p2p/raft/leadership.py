@@ -1,7 +1,5 @@
 """What a leader does: append proposals, answer reads, and step down."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from flamenco_p2p.raft.effects import Propose, Proposed, ReadIndexResult

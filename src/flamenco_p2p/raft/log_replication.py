@@ -1,7 +1,5 @@
 """A leader's log replication: heartbeats, entries for each member, and the commit index."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from flamenco_p2p.farm.ids import NodeId

@@ -4,8 +4,6 @@ The modules for one generation handle only messages of that generation. The modu
 generations handle all others.
 """
 
-from __future__ import annotations
-
 import msgspec
 from msgspec import Struct
 

@@ -1,7 +1,5 @@
 """The leader's voters: check the quorum, change one voter at a time, hand over leadership."""
 
-from __future__ import annotations
-
 from flamenco_p2p.raft import voter_selection
 from flamenco_p2p.raft.in_memory_log import encode
 from flamenco_p2p.raft.log_replication import LogReplication

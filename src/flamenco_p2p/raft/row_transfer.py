@@ -4,8 +4,6 @@ Only one chunk is under way at a time. A chunk has 200 KiB, and the other side w
 before it answers.
 """
 
-from __future__ import annotations
-
 from flamenco_p2p.raft.effects import ReadRows, RowsRead
 from flamenco_p2p.raft.messages import RowChunk, RowChunkCommitted
 from flamenco_p2p.raft.state import State

@@ -4,8 +4,6 @@ Every durable change goes through `State`, and a message waits for all changes m
 node sends anything that a crash could make it forget.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from enum import Enum, auto
 

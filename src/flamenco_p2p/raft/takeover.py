@@ -4,8 +4,6 @@ A survivor polls the other nodes, asks them for permission, and begins a child g
 others see that it is alive and join it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec import Struct, field

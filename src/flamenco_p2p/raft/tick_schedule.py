@@ -4,8 +4,6 @@ A calm follower needs one only when a heartbeat is overdue. All other timeouts o
 longer than `CALM_TICK_S` plus `RECENT_S`, so they cannot expire before.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from flamenco_p2p.raft.election import Election

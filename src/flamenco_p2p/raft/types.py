@@ -4,8 +4,6 @@ A node id has 16 bytes. A member id is a node id and 4 random bytes; a node gets
 it enters a generation, and votes with it. Member ids are never used again.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 from typing import NewType
 

@@ -4,8 +4,6 @@ Only one voter is added or removed at a time. An unreachable voter is removed on
 that are alive are a majority of the new set.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

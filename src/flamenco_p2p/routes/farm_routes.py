@@ -1,7 +1,5 @@
 """Routes for the farm's settings and machines, and for this node."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 from flamenco_p2p.farm.lock import Role

@@ -1,7 +1,5 @@
 """Routes of the features: software, hooks, provider, power, removal and migration."""
 
-from __future__ import annotations
-
 import math
 
 from flamenco_p2p.farm import software

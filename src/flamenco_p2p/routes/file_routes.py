@@ -1,7 +1,5 @@
 """Routes for the files of jobs, and those that nodes use among themselves."""
 
-from __future__ import annotations
-
 import math
 
 from flamenco_p2p.farm.folders import FolderContents

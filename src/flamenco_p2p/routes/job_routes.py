@@ -1,7 +1,5 @@
 """Routes for jobs, their tasks, and job types."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 from flamenco_p2p.farm import kept

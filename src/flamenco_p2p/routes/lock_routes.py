@@ -1,7 +1,5 @@
 """Routes of a locked farm."""
 
-from __future__ import annotations
-
 from flamenco_p2p.farm.lock import Role
 from flamenco_p2p.wire import lock as wire
 from flamenco_p2p.wire.route import Route, Routing

@@ -1,7 +1,5 @@
 """Routes for workers, and for managing them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from flamenco_p2p.farm.lock import Role

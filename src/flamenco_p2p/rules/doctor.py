@@ -4,8 +4,6 @@
 checks report nothing.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import math
 from collections import Counter

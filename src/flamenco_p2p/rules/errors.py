@@ -4,8 +4,6 @@ Two failures have the same cause if their texts differ only in frames, files or 
 Messages of other programs are searched without their paths, since a file may have any name.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Sequence

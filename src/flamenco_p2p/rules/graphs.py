@@ -1,7 +1,5 @@
 """Follow the edges of a graph, such as the dependencies of tasks, jobs or data-blocks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable
 from typing import TypeVar
 

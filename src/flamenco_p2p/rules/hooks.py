@@ -1,7 +1,5 @@
 """Validate hooks, and track which events each has been sent, and which may be repeats."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 Decisions that the farm makes by itself have an entry only if people wait for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import StrEnum
 from typing import Final, NamedTuple

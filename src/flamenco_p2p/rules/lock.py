@@ -6,8 +6,6 @@ lock. Only the admission of a temporary machine is deleted, and deleted again if
 back.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 from collections.abc import Callable, Collection, Iterable, Mapping

@@ -1,7 +1,5 @@
 """Word what keeps other machines from this machine, and choose the button that helps."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -3,8 +3,6 @@
 Names of jobs stay plain text in a chat: they mention nobody, and become neither links nor markup.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Sequence
 from typing import Any, Final, Literal, NamedTuple

@@ -4,8 +4,6 @@ Such a version may be a worker, the manager, or the writer of old rows. So these
 change, and no other module knows them. `store/released` says at which levels they are stored.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from functools import lru_cache

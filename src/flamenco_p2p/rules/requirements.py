@@ -1,7 +1,5 @@
 """Decides which Python packages a program needs, and whether the installed ones fit."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 

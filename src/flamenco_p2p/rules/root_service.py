@@ -1,7 +1,5 @@
 """What commands and diagnostics say about a service that runs as root."""
 
-from __future__ import annotations
-
 from typing import Final
 
 RUNS_AS_ROOT: Final = (

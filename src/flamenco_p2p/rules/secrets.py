@@ -5,8 +5,6 @@ of hooks, providers and servers may contain secrets that no node knows, so it is
 whole.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from contextlib import suppress

@@ -7,8 +7,6 @@ White space (space, tab, CR, LF) separates words. `'…'` is literal; in `"…"`
 backslash makes the next character literal. `#` at the start of a word begins a comment.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from flamenco_p2p.common.errors import Refused

@@ -1,7 +1,5 @@
 """Opens SQLite databases, migrates them, and tells damage from other errors."""
 
-from __future__ import annotations
-
 import logging
 import re
 import sqlite3

@@ -5,8 +5,6 @@ envelope. A request that is sent twice takes effect only once. A refused decisio
 applied, and advances the log index.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager

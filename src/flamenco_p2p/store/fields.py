@@ -1,7 +1,5 @@
 """Declares stored fields, and derives their columns, SQL and merge rules. `schema` uses it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from enum import Enum, StrEnum, auto

@@ -4,8 +4,6 @@ Rows are dictionaries, because the columns differ between Flamenco's versions. A
 reads as None. `features/migration/rules` interprets the rows.
 """
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 import tempfile

@@ -3,8 +3,6 @@
 Below the level `ROLES` the count is not stored, so it is computed for each record of the job.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from typing import Final
 from weakref import WeakKeyDictionary

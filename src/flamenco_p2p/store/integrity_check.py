@@ -5,8 +5,6 @@ become the manager. The check reads one table at a time, so that other queries n
 of it.
 """
 
-from __future__ import annotations
-
 import logging
 import sqlite3
 from collections.abc import Awaitable, Callable

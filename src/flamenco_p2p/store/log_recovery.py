@@ -5,8 +5,6 @@ matter. Only entries with a valid checksum are returned. The constants are from
 https://www.sqlite.org/fileformat2.html.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -113,7 +111,7 @@ def _rows(reader: _PageReader) -> Iterator[tuple[int, Row]]:
         for offset in range(head + 8, min(head + 8 + 2 * count, PAGE_BYTES), 2):
             try:
                 yield _row(reader, page, int.from_bytes(page[offset : offset + 2], "big"))
-            except (_InvalidRow, IndexError):
+            except _InvalidRow, IndexError:
                 continue
 
 

@@ -11,8 +11,6 @@ The job's row comes before its tasks and is marked as incomplete, and a later pa
 complete jobs. So no job is ever visible without its tasks, wherever the transfer is interrupted.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterable, Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The quarantine: a folder for replaced and damaged databases, limited in age and size."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -8,8 +8,6 @@ After a write error other than a full disk, do not use the log again in this pro
 what the disk holds.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import struct
 import zlib

@@ -16,8 +16,6 @@ While a farm has members with such a version, its rows and its log keep these fo
 reads them. `rules/released_sentences` has the sentences themselves.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable, Mapping
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Jobs, tasks and workers as rows in memory."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Mapping, Sequence
 from functools import cached_property

@@ -9,8 +9,6 @@ declaration, and sends the values of a row in the order of its fields. Within a 
 field that differs decides which row wins. So fields are only added, never moved.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -4,8 +4,6 @@ The replacement survives a crash at any point. A snapshot is a database without 
 contains its log index and digest.
 """
 
-from __future__ import annotations
-
 import hashlib
 import logging
 import sqlite3

@@ -1,7 +1,5 @@
 """Creates the tables of `schema`, raises their level, and hashes their rows."""
 
-from __future__ import annotations
-
 import hashlib
 import logging
 import re

@@ -5,8 +5,6 @@ leaves the values out if they can be derived, so that the receiving part of the 
 its level.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from typing import Final
 

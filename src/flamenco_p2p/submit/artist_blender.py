@@ -4,8 +4,6 @@ To find the add-ons, a second Blender opens the scene with the artist's preferen
 time, so it is skipped if Blender has neither saved preferences nor added scripts.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys
@@ -96,5 +94,5 @@ async def _ask(blender: Sequence[str], blendfile: Path) -> tuple[UsedAddon, ...]
                 await process.wait()
             found = await asyncio.to_thread(answer.read_bytes)
             return msgspec.json.decode(found, type=tuple[UsedAddon, ...])
-    except (Refused, OSError, TimeoutError, msgspec.DecodeError):
+    except Refused, OSError, TimeoutError, msgspec.DecodeError:
         return ()

@@ -6,8 +6,6 @@ versions have them. Where files and keys disagree, small test renders called min
 compared. `kept_frames` then checks the old frames on disk, which may be missing or retouched.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence, Set

@@ -1,7 +1,5 @@
 """The services that a submission uses, and helpers for the jobs that a new job waits for."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext

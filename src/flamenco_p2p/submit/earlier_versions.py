@@ -1,7 +1,5 @@
 """Decide whether an earlier job of a shot has rendered it in the same way as a new job would."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

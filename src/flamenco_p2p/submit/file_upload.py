@@ -4,8 +4,6 @@ Only files that have changed since the last upload are read. Files that change m
 again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import math

@@ -8,8 +8,6 @@ A lost inventory is made again if the file's content is still somewhere. Otherwi
 as changed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import math

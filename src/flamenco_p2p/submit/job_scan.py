@@ -1,7 +1,5 @@
 """Scan a .blend with regard to a job's overrides, and share one scan among the jobs of a set."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Collection, Coroutine, Iterable, Mapping

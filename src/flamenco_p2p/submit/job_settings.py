@@ -3,8 +3,6 @@
 `in_blender/submission` is the part that runs inside Blender.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

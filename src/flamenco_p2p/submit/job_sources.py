@@ -5,8 +5,6 @@ files, and jobs in shared folders have no manifest. Losing a record is harmless:
 counts as out of date.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Callable, Iterable, Mapping

@@ -4,8 +4,6 @@ Only this machine can tell which files of the earlier job are missing or retouch
 are never changed. They are stored as blobs or, in a shared folder, copied to their new paths.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

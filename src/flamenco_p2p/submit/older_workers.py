@@ -4,8 +4,6 @@ The manager does the same before each task. But the manager may itself be an old
 not see the folder.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from flamenco_p2p import routes

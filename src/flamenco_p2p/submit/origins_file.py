@@ -1,7 +1,5 @@
 """Write the file that tells workers where a job's files came from, and which were not copied."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

@@ -5,8 +5,6 @@ they refer to the same paths. Workers have observed which other files the job's 
 .blend was saved again, `inventories` tells how it differs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import ntpath
@@ -663,7 +661,7 @@ def _lost_files(folder: str, made: Sequence[MadeFile]) -> list[MadeFile]:
         try:
             if not Path(path).stat().st_size and file.size:
                 lost.append(file)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             lost.append(file)
         except OSError:  # A locked or unreadable file may still be there.
             continue

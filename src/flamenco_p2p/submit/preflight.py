@@ -1,7 +1,5 @@
 """Check a .blend, its files and its output folder in advance. The submission checks them again."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

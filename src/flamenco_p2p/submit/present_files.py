@@ -3,8 +3,6 @@
 The shots of a project share most of their files, and each question to a network drive takes long.
 """
 
-from __future__ import annotations
-
 from functools import cache
 
 from flamenco_p2p.store.local.digests import FileVersion

@@ -1,7 +1,5 @@
 """Turn notices about a job's files and scenes into the `Problem` records of the API."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Final
 

@@ -3,8 +3,6 @@
 Nothing else leaves the artist's machine: no preferences, and no add-on without consent.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Repeat the requests of a submission while the farm cannot answer them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from typing import TypeVar

@@ -3,8 +3,6 @@
 The settings come from `in_blender/submission/scene_output`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Note the state in which a job's files are submitted from a shared folder."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -4,8 +4,6 @@ A child process (`library/shots_child`) does what the command `submit` does, as 
 node. So add-on, page and command follow the same rules, and an idle node does not load the library.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from asyncio.subprocess import PIPE

@@ -4,8 +4,6 @@ In a node, `submissions` runs this. On a machine without a node, the command run
 `UploadTarget` stores the files.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -4,8 +4,6 @@ A restart forgets all submissions. If a client then repeats its request with the
 the submission continues: stored files stay stored, and the farm makes no second job for a key.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable

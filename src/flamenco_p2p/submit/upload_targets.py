@@ -3,8 +3,6 @@
 From there, `transfers` copies the files to the machines that render.
 """
 
-from __future__ import annotations
-
 import asyncio
 import io
 import sys

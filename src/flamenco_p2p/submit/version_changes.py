@@ -4,8 +4,6 @@ The two jobs are compared by their records. So the answer does not depend on the
 can be cached.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Iterator

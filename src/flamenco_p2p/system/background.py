@@ -1,7 +1,5 @@
 """Background work: tasks beside a block of code, repeated work, and cancellable threads."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -1,7 +1,5 @@
 """Opens a page in the user's browser from a node that runs in the background."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

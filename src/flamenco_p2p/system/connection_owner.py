@@ -1,7 +1,5 @@
 """Tells whose program has opened a local connection, also on Windows and macOS."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 

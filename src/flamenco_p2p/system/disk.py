@@ -3,8 +3,6 @@
 Those that the writer of results needs come from `common/results/file_operations`.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import sys
@@ -163,7 +161,7 @@ def read_ids(path: Path) -> frozenset[bytes]:
     """Return what `write_ids` has written; nothing if the file is missing or damaged."""
     try:
         return frozenset(map(bytes.fromhex, path.read_text(encoding="ascii").split()))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return frozenset()
 
 
@@ -233,7 +231,7 @@ def mounts() -> list[Mount]:
     """Return all disks of this machine, including network drives; none if they cannot be read."""
     try:  # on Windows, psutil would ask the server of each network drive, which may hang
         disks = psutil.disk_partitions(all=sys.platform != "win32")
-    except (OSError, psutil.Error):
+    except OSError, psutil.Error:
         return []
     found = [Mount(disk.mountpoint, disk.fstype, disk.opts) for disk in disks]
     if sys.platform == "win32":

@@ -7,8 +7,6 @@ and further calls below that place need no thread. While an action is silent, th
 repeated: a drive that answers it is only slow.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

@@ -1,7 +1,5 @@
 """Explain errors of the operating system."""
 
-from __future__ import annotations
-
 import errno
 import os
 import sys

@@ -1,7 +1,5 @@
 """This machine's hardware, load and graphics drivers. All functions block."""
 
-from __future__ import annotations
-
 import fnmatch
 import json
 import os
@@ -143,7 +141,7 @@ def is_plugged_in(supplies: Path = _SUPPLIES) -> bool | None:
     if not runs_on("linux"):
         try:
             battery = psutil.sensors_battery()
-        except (OSError, AttributeError, RuntimeError, ValueError):  # unsupported on some systems
+        except OSError, AttributeError, RuntimeError, ValueError:  # unsupported on some systems
             return None
         return None if battery is None else battery.power_plugged is not False
     own = [folder for folder in supplies.glob("*") if text_of(folder / "scope") != "Device"]
@@ -165,7 +163,7 @@ def is_plugged_in(supplies: Path = _SUPPLIES) -> bool | None:
 def _system() -> str:
     try:
         return platform.freedesktop_os_release()["PRETTY_NAME"]
-    except (OSError, KeyError):
+    except OSError, KeyError:
         names = {"Darwin": f"macOS {platform.mac_ver()[0]}"}
         return names.get(platform.system(), f"{platform.system()} {platform.release()}")
 

@@ -1,7 +1,5 @@
 """Find out whether this process runs in a container or as a service. All functions block."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Final

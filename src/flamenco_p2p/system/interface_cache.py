@@ -4,8 +4,6 @@ Linux announces each change of an interface or an address on a netlink socket, s
 socket replaces a hop to a thread. Other systems are asked each time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import socket

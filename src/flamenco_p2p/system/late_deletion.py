@@ -1,7 +1,5 @@
 """Deletes this program's own files after its end, since Windows keeps them while it runs."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

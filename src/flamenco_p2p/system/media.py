@@ -1,7 +1,5 @@
 """Ask the system which network adapters are Wi-Fi cards or tunnels."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import lru_cache

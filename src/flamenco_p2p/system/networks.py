@@ -1,7 +1,5 @@
 """This machine's host names, addresses and networks."""
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import socket

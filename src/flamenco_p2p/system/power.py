@@ -7,8 +7,6 @@ no warning where logind or one of the programs is missing, as in a container, no
 Waking is noticed everywhere, by the clocks.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

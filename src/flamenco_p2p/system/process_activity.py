@@ -4,8 +4,6 @@ Large scenes take minutes to open, so no fixed time limit suits all disks. But a
 neither processor nor disk has stopped for good.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import AsyncIterator, Callable, Iterable

@@ -4,8 +4,6 @@ psutil reports the host. Slurm, Kubernetes, Docker and systemd grant a part of i
 and by control groups, of which each one above the program's own may have a limit.
 """
 
-from __future__ import annotations
-
 import ctypes
 import math
 import os

@@ -1,7 +1,5 @@
 """Ask the system for the routers of this machine's networks. All functions block."""
 
-from __future__ import annotations
-
 import socket
 import sys
 import time

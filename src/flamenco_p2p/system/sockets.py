@@ -1,7 +1,5 @@
 """TCP servers that keep listening, and shared UDP sockets for discovery."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import sys

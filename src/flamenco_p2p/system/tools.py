@@ -1,7 +1,5 @@
 """This process's system and user, the system's programs and small files. All functions block."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import shutil
@@ -41,7 +39,7 @@ def output_of(*command: str, limit_s: float = 30.0) -> str | None:
             stderr=subprocess.DEVNULL,  # a service that it starts may keep a pipe open
             encoding="utf-8", errors="replace", timeout=limit_s, creationflags=NO_WINDOW,
         )  # fmt: skip
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return None
     return None if done.returncode else done.stdout
 
@@ -102,7 +100,7 @@ def has_no_login() -> bool:
 def user_name() -> str:
     try:
         return getpass.getuser()
-    except (OSError, KeyError):  # a user id without a name, as in some containers
+    except OSError, KeyError:  # a user id without a name, as in some containers
         return "somebody"
 
 

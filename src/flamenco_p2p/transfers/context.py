@@ -1,7 +1,5 @@
 """The services that all parts of this package use, and a base class that holds them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Set
 
 from msgspec import Struct

@@ -6,8 +6,6 @@ delivered in *rounds*. A round is an asyncio task of its own, so a folder that h
 its own job.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -10,8 +10,6 @@ copies are deleted, too. Replicas and downloads in advance are not urgent, or th
 each other in turns.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import shutil

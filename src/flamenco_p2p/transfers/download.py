@@ -5,8 +5,6 @@ same files fetch different ones first and then pass them on to each other. If a 
 the download continues from another node. A blob gets its name only after its digest is verified.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import logging

@@ -1,7 +1,5 @@
 """Ask other nodes which blobs they have, choose the least busy source, and count the traffic."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter, deque

@@ -4,8 +4,6 @@ The worker that makes the video asks for the frames when it begins, so the reque
 node. The node with the folder stores the files as blobs, and records which retouches the video got.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import stat
@@ -120,7 +118,7 @@ def _is_filled(path: Path) -> bool:
     """
     try:
         status = path.lstat()
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return False
     return stat.S_ISREG(status.st_mode) and status.st_size > 0
 

@@ -6,8 +6,6 @@ cancellation or a crash. It leaves only blobs, which `disk_cache` deletes like a
 Nothing depends on a head start, because a task downloads whatever is missing.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence

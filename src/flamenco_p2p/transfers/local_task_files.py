@@ -1,7 +1,5 @@
 """Download and lay out a task's files before it starts; check and store its results after it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor

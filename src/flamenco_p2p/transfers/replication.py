@@ -6,8 +6,6 @@ files of the worker's next jobs in advance, and checks that the files that this 
 still exist.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

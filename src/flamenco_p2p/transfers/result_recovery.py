@@ -1,7 +1,5 @@
 """Get back delivered results that this machine lacks, or have them rendered again."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Iterable, Sequence, Set

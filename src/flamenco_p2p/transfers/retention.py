@@ -9,8 +9,6 @@ on them.
 deleting.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress

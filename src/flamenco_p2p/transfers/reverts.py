@@ -5,8 +5,6 @@ completed after a crash or a failure. The results that it replaces are stored as
 that the artist can return to the later version.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -7,8 +7,6 @@ confirmed is remembered for the times when this machine is alone.
 The functions outside `SharedStorage` block.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import secrets
@@ -143,7 +141,7 @@ def why_unusable(path: str) -> str:
             return "This is not a folder."
         if real_path(folder).is_relative_to(PROGRAM_FOLDER):
             return "The program itself is in this folder. Choose another one."
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return "The folder does not exist."
     except (OSError, ValueError) as error:
         return f"The folder cannot be opened: {file_error_text(error)}."
@@ -161,7 +159,7 @@ def why_unusable(path: str) -> str:
 def own_mark(folder: str, node: NodeId) -> str:
     try:
         return Path(folder, MARKS, format_id(node)).read_text(encoding="ascii")
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
 
 
@@ -193,7 +191,7 @@ def _has_files(folder: str, disk: int) -> bool:
     try:
         drives.progress(path)
         return path.stat().st_dev == disk and any(one.name != MARKS for one in path.iterdir())
-    except (OSError, drives.NotAnswering):
+    except OSError, drives.NotAnswering:
         return False
 
 

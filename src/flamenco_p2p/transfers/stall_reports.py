@@ -1,7 +1,5 @@
 """Tell the farm which downloads of this node are stalled, for as long as they are."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable, Iterable, Sequence, Set

@@ -1,7 +1,5 @@
 """Notice which downloads of this node get no bytes, whatever the cause."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Run all file transfers of this node as one service."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -3,8 +3,6 @@
 Requests are served in the order in which they come. `api/peers` checks who may ask.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Sequence

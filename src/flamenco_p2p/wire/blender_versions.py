@@ -1,7 +1,5 @@
 """Blender versions in the API: "4.2" or "4.2.1" to numbers and back."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final

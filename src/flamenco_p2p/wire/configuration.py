@@ -1,7 +1,5 @@
 """The farm's settings and variables in the API."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Any
 

@@ -3,8 +3,6 @@
 Topics and payloads are Flamenco's. A browser's event source listens for the name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, Literal, NamedTuple
 

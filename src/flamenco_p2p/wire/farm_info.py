@@ -1,7 +1,5 @@
 """The farm, its nodes, networks and journal in the API, and the API's errors."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from msgspec import UNSET, Meta, Struct, UnsetType

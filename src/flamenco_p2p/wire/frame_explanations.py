@@ -1,7 +1,5 @@
 """Why a frame was rendered again: how the inputs of its key differ from the version before."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 

@@ -1,7 +1,5 @@
 """Hooks in the API, and what they are sent."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any
 
 from msgspec import Meta, Struct

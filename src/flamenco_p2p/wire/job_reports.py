@@ -1,7 +1,5 @@
 """Reports on jobs in the API: details, reasons for waiting, machine time, attempts and errors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 

@@ -3,8 +3,6 @@
 The job types themselves come from the scripts as JSON text and are sent unchanged.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Any
 

@@ -1,7 +1,5 @@
 """A job as one version of its shot: what changed in it, and going back to it."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 

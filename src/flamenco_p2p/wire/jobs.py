@@ -1,7 +1,5 @@
 """Jobs in the API: submissions, changes, and lists of jobs."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterable, Mapping

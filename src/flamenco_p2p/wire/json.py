@@ -1,7 +1,5 @@
 """Read request bodies and write answers in JSON. All request bodies pass through `decode`."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime, timedelta
 from typing import Annotated, Final, TypeVar

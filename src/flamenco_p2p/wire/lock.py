@@ -1,7 +1,5 @@
 """Requests and answers about a locked farm: its machines, links, codes and requests to join."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final, Literal
 
 from msgspec import Meta, Struct
@@ -183,5 +181,5 @@ def parse_caller(text: str, via: bytes) -> Caller:
             role=min(Role[role], Role.NODE), link=link, key=bytes.fromhex(key), via=via,
             checked=True,
         )  # fmt: skip
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return Caller(via=via, checked=True)

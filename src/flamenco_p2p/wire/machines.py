@@ -1,7 +1,5 @@
 """Machines in the API: their hardware, load, running tasks and recent work."""
 
-from __future__ import annotations
-
 from msgspec import UNSET, Struct, UnsetType
 
 from flamenco_p2p.farm.cluster import Finding

@@ -1,7 +1,5 @@
 """Jobs and workers as they move between Flamenco's manager and a farm."""
 
-from __future__ import annotations
-
 import heapq
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping

@@ -1,7 +1,5 @@
 """Read the answers of other versions, and recognise what an older node does not know yet."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from enum import StrEnum

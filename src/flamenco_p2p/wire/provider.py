@@ -1,7 +1,5 @@
 """Machines on demand in the API, and what the provider is sent."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from msgspec import Meta, Struct

@@ -1,7 +1,5 @@
 """The declaration of one route of the API. The package `routes` has all of them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Saved files that this machine's node submits by itself, and whether a job is out of date."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Literal
 
 from msgspec import Meta, Struct

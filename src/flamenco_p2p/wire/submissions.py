@@ -1,7 +1,5 @@
 """Submissions of a .blend with its files, by a program on the artist's machine to its node."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Final, Literal
 
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType

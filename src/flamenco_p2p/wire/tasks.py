@@ -3,8 +3,6 @@
 A key that is absent from an update leaves the value as it is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated, Final, Literal
 

@@ -1,7 +1,5 @@
 """Workers in the API: registration, sign-on, status, tags and sleep schedules."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final

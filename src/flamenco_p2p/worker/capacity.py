@@ -1,7 +1,5 @@
 """Measure the memory that tasks use, and decide whether the machine has room for more Blenders."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Callable, Collection, Sequence

@@ -5,8 +5,6 @@ players support. Without further arguments, FFmpeg converts colours as for old t
 players show wrong ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from fractions import Fraction
 from itertools import pairwise

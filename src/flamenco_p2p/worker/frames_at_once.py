@@ -5,8 +5,6 @@ while it waits for the card. The first frames show how many Blenders would fill 
 two. Disks, drivers and memory are limits, too, so that number only stays if it is faster.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Sequence

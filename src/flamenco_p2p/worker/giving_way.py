@@ -4,8 +4,6 @@ When somebody touches the machine, the next check suspends other people's tasks,
 the farm. They go on when `machine_use` says so. The farm learns for whom this machine renders.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -4,8 +4,6 @@ The debug log numbers the events. Each line has an event, the number of the one 
 its instructions. So a chain of causes can be followed back, although requests and tasks overlap.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

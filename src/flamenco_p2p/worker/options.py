@@ -1,7 +1,5 @@
 """The options with which a worker is started."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Finds the Blenders with which this machine opens scenes for submissions."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from pathlib import Path

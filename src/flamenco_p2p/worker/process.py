@@ -5,8 +5,6 @@ if the caller is cancelled, and `kill_orphans` ends those that a crashed worker 
 Windows, programs that outlive their parent are not found.
 """
 
-from __future__ import annotations
-
 import asyncio
 import codecs
 import logging
@@ -423,7 +421,7 @@ else:
         """Send a signal to the group; return whether it still has processes."""
         try:
             os.killpg(pid, number)
-        except (ProcessLookupError, PermissionError):
+        except ProcessLookupError, PermissionError:
             return False
         return True
 
@@ -491,7 +489,7 @@ def _is_abandoned(path: Path, owner: int) -> bool:
         return psutil.Process(owner).create_time() > path.stat().st_ctime + _START_TIME_TOLERANCE_S
     except psutil.NoSuchProcess:
         return True
-    except (psutil.Error, OSError):
+    except psutil.Error, OSError:
         return False
 
 

@@ -1,7 +1,5 @@
 """Find the Blenders and the FFmpeg of this machine, and choose the right Blender for a job."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import importlib.util
@@ -431,7 +429,7 @@ def cached_answer(program: str) -> str:
     """Return a program's earlier answer, as asking takes seconds; "" if its file has changed."""
     try:
         return _cache_file(program).read_text("ascii")
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
 
 

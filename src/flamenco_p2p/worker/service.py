@@ -4,8 +4,6 @@ If the worker is asked to restart, it searches for programs again and restarts i
 Only with the setting `restart_exit_code` does the whole node end, for its supervisor to restart it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ The worker sends one request at a time (sign on, get a task, ...) and, while a t
 repeatedly whether the task may continue.
 """
 
-from __future__ import annotations
-
 import math
 from enum import StrEnum
 from typing import Final

@@ -1,7 +1,5 @@
 """Times the everyday actions with a small project and one ten times as large; worst first."""
 
-from __future__ import annotations
-
 import argparse
 import tempfile
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The everyday commands, each as a new process."""
 
-from __future__ import annotations
-
 from tests.bench.everyday.project import LATER, RENDERED, Project
 from tests.bench.everyday.stopwatch import Timed
 

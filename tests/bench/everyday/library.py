@@ -1,7 +1,5 @@
 """The everyday calls of a script, which has already imported the library."""
 
-from __future__ import annotations
-
 from tests.bench.everyday.project import LATER, RENDERED, Project
 from tests.bench.everyday.stopwatch import Timed
 

@@ -1,7 +1,5 @@
 """The everyday clicks on the page, each until Chromium shows its effect."""
 
-from __future__ import annotations
-
 import shutil
 from typing import Final
 

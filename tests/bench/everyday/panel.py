@@ -1,7 +1,5 @@
 """Starts a Blender with the add-on, and times the actions of `in_blender` there."""
 
-from __future__ import annotations
-
 import io
 import subprocess
 import zipfile

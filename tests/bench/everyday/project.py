@@ -1,7 +1,5 @@
 """A production and the farm that has rendered it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Times actions, by the clock and by the processor time of all the benchmark's programs."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress

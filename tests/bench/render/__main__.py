@@ -7,8 +7,6 @@ other cases use a plain scene, and run only if they are named.
 The exit status is 1 if a shot could not be measured, or if its files differ.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

@@ -18,8 +18,6 @@ its first time is that of the farm with `--no-holds`. Two turns differ by more t
 so two farms render at the same time, on a core each, and keep swapping their cores.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import itertools

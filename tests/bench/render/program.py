@@ -1,7 +1,5 @@
 """Makes Blender alone, `submit` and the nodes start the same Blender, with one cache of shaders."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

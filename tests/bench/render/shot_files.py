@@ -1,7 +1,5 @@
 """Generates the shots with the `blender` in PATH, and finds how many frames fill a given time."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

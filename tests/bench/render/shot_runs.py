@@ -1,7 +1,5 @@
 """Renders a shot once, with Blender alone or on the farm, and compares the files of two runs."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import re

@@ -1,7 +1,5 @@
 """Measures shot after shot on the same nodes, and prints each row as soon as it is known."""
 
-from __future__ import annotations
-
 import shutil
 import statistics
 import tempfile

@@ -1,7 +1,5 @@
 """Runs programs, waits for nodes, and takes turns: the parts of each comparison with Blender."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sys

@@ -6,8 +6,6 @@ Starts a node, and the installed Blender on a virtual screen (needs `xvfb`), whi
 `longest_calls`.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os

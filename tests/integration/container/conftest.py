@@ -1,7 +1,5 @@
 """Fixtures of the container tests. They need root, and build the image once."""
 
-from __future__ import annotations
-
 import platform
 import shutil
 from collections.abc import Iterator

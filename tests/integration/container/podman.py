@@ -1,7 +1,5 @@
 """Podman with a store of its own, which needs neither a daemon nor a registry of images."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

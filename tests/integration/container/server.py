@@ -1,7 +1,5 @@
 """A machine of the simulated LAN that runs containers, with Docker's own Compose on podman."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """The image of `examples/Dockerfile` works in a farm: with Compose, alone, and in a pod."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Nodes as separate processes, one per module or per test, and scenes shared by all tests."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from asyncio.subprocess import Process

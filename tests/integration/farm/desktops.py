@@ -1,7 +1,5 @@
 """An X server and a D-Bus daemon for tests, with stand-ins for the programs of a desktop."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

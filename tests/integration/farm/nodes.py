@@ -1,7 +1,5 @@
 """Nodes inside the test's own process, which find each other only by `join`."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Fetches the report of a node that removes itself, as its page does."""
 
-from __future__ import annotations
-
 import json
 import urllib.request
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Runs a Python module of this repository as a separate process."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A node in a thread with the commands of its machine, and scenes that render at once."""
 
-from __future__ import annotations
-
 import math
 import shutil
 import subprocess

@@ -4,8 +4,6 @@ Short commands run in the process of the tests, since starting a program takes l
 them do.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

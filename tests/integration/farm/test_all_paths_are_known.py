@@ -5,8 +5,6 @@ Each installed Blender lists its structures and properties. A new one goes into 
 `NOT_READ` with the reason.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

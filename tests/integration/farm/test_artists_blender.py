@@ -1,7 +1,5 @@
 """Frames look the same on a machine that has nothing of what the artist's Blender has."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Starting the node when its user logs in, by the real command and a desktop's own entry."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Going back to a version returns its frames to the folder, and renders nothing."""
 
-from __future__ import annotations
-
 import hashlib
 import signal
 from pathlib import Path

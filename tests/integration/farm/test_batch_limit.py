@@ -1,7 +1,5 @@
 """A batch whose frames have become slow leaves the rest to other machines."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Short frames are rendered in batches by a real Blender, and nobody notices but for the speed."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import subprocess

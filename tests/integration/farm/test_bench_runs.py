@@ -1,7 +1,5 @@
 """The benchmark runs and measures everything that it lists; the figures do not matter here."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

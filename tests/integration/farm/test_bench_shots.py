@@ -1,7 +1,5 @@
 """The benchmark's shots can be generated and measured; the figures do not matter here."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """One machine of two makes black frames, or hangs. The job ends soon, with the right frames."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A new version judges itself; the supervisor only reads `has_joined`."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """In a shared folder, the copies for the check are not among the frames, and end with their job."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A new version has the right frames even if its keys are blind, because the check notices."""
 
-from __future__ import annotations
-
 import json
 import shutil
 

@@ -3,8 +3,6 @@
 Tests that only use a node share one (`farm`); tests that stop or change it have their own.
 """
 
-from __future__ import annotations
-
 import json
 import signal
 import sqlite3

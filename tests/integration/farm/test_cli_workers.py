@@ -1,7 +1,5 @@
 """Commands for workers: status, tags, sleep schedules, and which workers may run a job."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Stopping a node, and uninstalling the program."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The README's first command: three real nodes render a scene, and lose their manager."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

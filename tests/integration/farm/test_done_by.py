@@ -1,7 +1,5 @@
 """A real Blender renders test frames for a deadline, then all frames with the chosen samples."""
 
-from __future__ import annotations
-
 import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The Linux download, built from this checkout, and the start script of the Mac's app."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import shutil

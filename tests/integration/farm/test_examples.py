@@ -1,7 +1,5 @@
 """The example scripts work."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

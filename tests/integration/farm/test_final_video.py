@@ -1,7 +1,5 @@
 """The final video is made from a job's frames as they are, and follows them."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A node without a farm founds one."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

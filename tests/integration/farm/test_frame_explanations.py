@@ -1,7 +1,5 @@
 """`why --frame` says what differs in a frame from the version before, or why else it renders."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.farm.test_new_versions import SUBMIT

@@ -1,7 +1,5 @@
 """Re-rendering single frames, and the time limit of tasks, with real programs."""
 
-from __future__ import annotations
-
 import sys
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A machine renders several frames at the same time if one does not use all of its cores."""
 
-from __future__ import annotations
-
 import math
 from itertools import pairwise
 from pathlib import Path

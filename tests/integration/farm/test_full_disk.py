@@ -1,7 +1,5 @@
 """A node starts although its disk is full, and works although it is tight."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """A scene that leaves its denoising to the processor is told so when it is submitted."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

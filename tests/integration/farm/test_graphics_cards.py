@@ -1,7 +1,5 @@
 """From a graphics card to a frame: only the list of cards is a stand-in, all else is real."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

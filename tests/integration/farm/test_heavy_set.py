@@ -1,7 +1,5 @@
 """A node evaluates a heavy set as seldom as Blender alone does, however short the frames are."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

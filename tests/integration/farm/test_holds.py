@@ -1,7 +1,5 @@
 """A real farm renders a held picture once, and all frames are Blender's."""
 
-from __future__ import annotations
-
 import sqlite3
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Hooks get each event, in order, whatever fails."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

@@ -1,7 +1,5 @@
 """The installer as a process, with small programs that print what their files contain."""
 
-from __future__ import annotations
-
 import itertools
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """A machine continues a chunk with the frames that it had saved, unless they would differ."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Artists submit through any node, and most of these are not the manager."""
 
-from __future__ import annotations
-
 import errno
 import os
 import re

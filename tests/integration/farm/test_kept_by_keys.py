@@ -1,7 +1,5 @@
 """A new version keeps the frames whose keys the farm has pictures for, wherever these are."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

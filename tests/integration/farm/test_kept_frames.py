@@ -1,7 +1,5 @@
 """A real farm makes a whole version of an earlier one's frames and some new ones."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """A real farm lets Cycles keep a scene without a click, says so, and takes back wrong frames."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Kept frames show the thumbnails of their earlier version, however late these arrive."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A node that is killed while it renders continues where it was."""
 
-from __future__ import annotations
-
 import re
 import signal
 from collections import Counter
@@ -29,7 +27,7 @@ def whole(path: Path) -> bool:
     try:
         with Image.open(path) as image:
             image.load()
-    except (OSError, SyntaxError):  # `SyntaxError`: a PNG that is cut off at certain places
+    except OSError, SyntaxError:  # `SyntaxError`: a PNG that is cut off at certain places
         return False
     return True
 

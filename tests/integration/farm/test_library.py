@@ -1,7 +1,5 @@
 """The library for scripts: its manual runs, also while the manager is killed."""
 
-from __future__ import annotations
-
 import inspect
 import os
 import pickle

@@ -1,7 +1,5 @@
 """What commands and scripts do when the artist's own node is frozen or gone."""
 
-from __future__ import annotations
-
 import signal
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack

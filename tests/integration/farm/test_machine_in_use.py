@@ -1,7 +1,5 @@
 """A node renders somebody else's frame, and gives way to the person who touches its machine."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """`import` and `export`, with a folder that Flamenco's own manager has written."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sqlite3

@@ -4,8 +4,6 @@ The newer version is this program with one more migration of the farm's tables. 
 process, each with its own data folder and port; a node's version is fixed when it starts.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Events for an MQTT broker: mosquitto, or none at all."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

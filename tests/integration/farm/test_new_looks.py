@@ -1,7 +1,5 @@
 """Another look is finished from raw passes, and a video from earlier frames, without rendering."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

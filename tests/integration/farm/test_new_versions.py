@@ -1,7 +1,5 @@
 """A new version of a shot renders what a fix has changed, and keeps the other frames."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Whatever happens to the tasks of a real worker, it renders no other frame twice."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

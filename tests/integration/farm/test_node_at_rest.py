@@ -1,7 +1,5 @@
 """A node without work leaves its machine alone."""
 
-from __future__ import annotations
-
 import asyncio
 import selectors
 from pathlib import Path

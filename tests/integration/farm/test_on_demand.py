@@ -1,7 +1,5 @@
 """A provider starts temporary nodes when tasks wait; they work, leave and are forgotten."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """Nodes with different Blenders make all frames of a job with the same one."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """Machines render one image together, and it ends as the file that Blender alone makes."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import json

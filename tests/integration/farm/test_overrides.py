@@ -1,7 +1,5 @@
 """A scene is rendered with other values than its file has."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A node shares its data folder with people and their cleaning tools."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

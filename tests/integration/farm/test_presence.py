@@ -1,7 +1,5 @@
 """Whether somebody uses this machine, asked of a real X server and a real D-Bus."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

@@ -1,7 +1,5 @@
 """A job's preview is encoded while its frames are rendered."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Nodes copy a Blender and a new version of this program from each other."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The colour configuration of a project of Blender 5.3 holds on machines that lack its paths."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Jobs wait for each other in the terminal, and simulations are baked before rendering."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from pathlib import Path

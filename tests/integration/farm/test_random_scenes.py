@@ -3,8 +3,6 @@
 `python -m tests.trials.random_scenes` compares as many scenes as there is time for.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.farm.running import run_module

@@ -1,7 +1,5 @@
 """A failed job is repaired with one request, and real Blender then renders what was missing."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """Acknowledged changes survive `kill -9` at any moment: a short run of tests/trials/restarts."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A retouch stays with its picture through the versions of a shot, and the farm names it."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

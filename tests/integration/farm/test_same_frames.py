@@ -1,7 +1,5 @@
 """Only a scene that reads the file of each frame may wait frame by frame."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

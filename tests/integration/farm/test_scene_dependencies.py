@@ -1,7 +1,5 @@
 """The scan finds all files that a .blend needs, with an old and with a new Blender."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

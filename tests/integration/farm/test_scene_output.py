@@ -1,7 +1,5 @@
 """`submit --output scene` writes what Blender's *Render Animation* would write."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Workers observe what scripts and nodes look for, and results name the artist's files."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

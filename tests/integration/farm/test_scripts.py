@@ -1,7 +1,5 @@
 """A script runs for each frame or item, with its files, and what it saves comes back."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

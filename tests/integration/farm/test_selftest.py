@@ -3,8 +3,6 @@
 The doctor would contact all machines of the network, so its facts are faked here.
 """
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Iterator
 from pathlib import Path

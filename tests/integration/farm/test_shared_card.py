@@ -3,8 +3,6 @@
 Blender and `nvidia-smi` are stand-ins; the node, its rule and their processes are real.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import os

@@ -1,7 +1,5 @@
 """Many files at once, only those that are out of date, and rendering a job again."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """A real Blender 5 may sample for longer than the limit for stalls, which is seconds here."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

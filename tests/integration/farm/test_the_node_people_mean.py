@@ -1,7 +1,5 @@
 """A node is the one that people mean: for their commands, and for other farms."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The real Blender draws one job on two devices of Vulkan, which here are software."""
 
-from __future__ import annotations
-
 import math
 import subprocess
 from operator import ne

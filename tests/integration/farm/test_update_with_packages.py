@@ -1,7 +1,5 @@
 """An update from a neighbour brings the Python packages that a machine lacks."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

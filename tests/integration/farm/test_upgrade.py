@@ -1,7 +1,5 @@
 """The data that version 0.1.0 wrote opens whole, and its work goes on."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

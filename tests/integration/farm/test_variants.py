@@ -1,7 +1,5 @@
 """One file is rendered with several cameras, scenes, view layers and variants."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json

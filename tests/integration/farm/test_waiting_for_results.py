@@ -1,7 +1,5 @@
 """A command or a script waits for a job's results, and the job changes meanwhile."""
 
-from __future__ import annotations
-
 import logging
 import shutil
 from concurrent.futures import ThreadPoolExecutor

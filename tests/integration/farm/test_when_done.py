@@ -1,7 +1,5 @@
 """Machines turn off when the queue is done: real nodes, and a logind on a private bus."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math

@@ -1,7 +1,5 @@
 """A project that is copied to other machines renders exactly as in its own folder."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The whole shot first changes the order of frames, and nothing else."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """How a node reacts when its worker is told to restart or to stop."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """A farm of three nodes as separate processes, whose manager can be killed."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import urllib.request

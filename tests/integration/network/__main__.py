@@ -1,7 +1,5 @@
 """Measures how long a farm needs to replace a killed manager; `--long` runs all network tests."""
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 Without root, `pytest tests/integration/network` restarts itself in namespaces where it is root.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable, Iterator

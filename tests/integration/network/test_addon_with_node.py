@@ -1,7 +1,5 @@
 """Machines without Internet and Python, which have only Blender and the add-on with its node."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Jobs whose files are copied between machines, while machines fail and return."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable, Iterator

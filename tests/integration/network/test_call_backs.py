@@ -1,7 +1,5 @@
 """Machines that cannot dial each other work together, as long as they are connected at all."""
 
-from __future__ import annotations
-
 import os
 import time
 from itertools import combinations, permutations

@@ -1,7 +1,5 @@
 """Jobs wait for each other while the network is split, and while managers die."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

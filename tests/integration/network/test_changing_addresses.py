@@ -1,7 +1,5 @@
 """Machines get other addresses, also those of each other."""
 
-from __future__ import annotations
-
 import json
 import time
 from random import Random

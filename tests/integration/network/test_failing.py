@@ -1,7 +1,5 @@
 """Machines die, sleep and lose their connection while jobs run; no acknowledged change is lost."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Projects render correctly on machines without their files, and the frames are delivered."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """On a network that it does not trust, an open farm is closed to all but its own machines."""
 
-from __future__ import annotations
-
 import json
 import re
 import socket

@@ -1,7 +1,5 @@
 """What people were told about frames is the same after a crash, and with another manager."""
 
-from __future__ import annotations
-
 import hashlib
 
 from tests.integration.network.lab.load import PretendedWorker

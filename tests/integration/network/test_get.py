@@ -1,7 +1,5 @@
 """A farm without Internet gives itself to new machines, at `/get`."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

@@ -1,7 +1,5 @@
 """The interfaces are read again after each real change, and only then."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

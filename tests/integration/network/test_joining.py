@@ -1,7 +1,5 @@
 """Machines find each other and form one farm."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """The simulated LAN has exactly the faults that it is given, and is removed completely."""
 
-from __future__ import annotations
-
 import socket
 import statistics
 import subprocess

@@ -4,8 +4,6 @@ That all this causes no election is a figure of speed: a busy machine pauses the
 election is correct. So only the long test demands it.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import threading
 from collections.abc import Callable, Iterator

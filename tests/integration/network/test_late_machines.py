@@ -1,7 +1,5 @@
 """Machines that join or return after frames were rendered have the same rows as all others."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path

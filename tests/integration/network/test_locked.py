@@ -1,7 +1,5 @@
 """A locked node: what it tells strangers over UDP, and commands that have no link."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from pathlib import Path

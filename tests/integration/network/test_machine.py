@@ -1,7 +1,5 @@
 """Each simulated machine has its own name, address, machine id and node."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable

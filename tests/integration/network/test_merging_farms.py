@@ -1,7 +1,5 @@
 """Farms meet, merge, split and lose machines, only as their users decide."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

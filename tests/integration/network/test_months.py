@@ -1,7 +1,5 @@
 """Months of use: what was rendered stays, and nothing grows that is not in use."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Networks without any IPv4 address, and those that lose large packets."""
 
-from __future__ import annotations
-
 import json
 
 from tests.integration.network.lab.namespaces import run

@@ -1,7 +1,5 @@
 """A machine that others cannot reach says why, without being asked for a diagnosis."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """What the farm says about frames on which both of its parts have worked."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """Requests through any node work while the manager is replaced."""
 
-from __future__ import annotations
-
 import json
 import uuid
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The line of `/get`, pasted as root on a server with systemd."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """`examples/start_on_slurm.sh` starts temporary nodes on a real Slurm."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

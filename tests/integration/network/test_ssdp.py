@@ -1,7 +1,5 @@
 """Flamenco's own workers find the farm's manager, also after a failover."""
 
-from __future__ import annotations
-
 import http.client
 import io
 import json

@@ -1,7 +1,5 @@
 """The updater of the last release accepts this version."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

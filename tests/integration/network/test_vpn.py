@@ -1,7 +1,5 @@
 """A laptop leaves its farm's network and returns, while a mesh VPN stays on."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A machine that sleeps is woken through the network when a job needs it."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from select import select

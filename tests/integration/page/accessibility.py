@@ -1,7 +1,5 @@
 """Serious accessibility problems of a page, found by axe-core."""
 
-from __future__ import annotations
-
 from functools import cache
 from importlib import resources
 from typing import Any

@@ -8,8 +8,6 @@ A test fails if the browser's console shows an error, also for an image that doe
 names on the farm contain markup that would load one.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing

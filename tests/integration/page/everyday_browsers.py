@@ -3,8 +3,6 @@
 Playwright loses track of pages that return from that cache, and cannot drive Debian's Firefox.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -1,7 +1,5 @@
 """Real nodes on this machine: they can be killed, render a scene, and answer API requests."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

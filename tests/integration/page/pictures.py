@@ -3,8 +3,6 @@
 There is one of each view in both themes, from a phone to a large screen; `index.html` shows all.
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """Cheap ways to do what would make the browser load all modules again, or paint and report much."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Lock the farm on its page, let a machine in, and give somebody a link."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An earlier version returns to its folder with one click."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

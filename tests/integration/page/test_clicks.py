@@ -1,7 +1,5 @@
 """Double clicks, late clicks and held keys do what people meant."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from itertools import product

@@ -1,7 +1,5 @@
 """A closed laptop is normal: it needs attention only if it has results that somebody waits for."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Jobs wait for each other, on the page."""
 
-from __future__ import annotations
-
 from playwright.sync_api import Page, expect
 
 from tests.integration.page.farm import Farm, eventually

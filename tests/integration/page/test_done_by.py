@@ -1,7 +1,5 @@
 """The page sets a deadline, shows the two test frames, and accepts the offer."""
 
-from __future__ import annotations
-
 import re
 from datetime import timedelta
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What people are told while Blender evaluates the frames on which another one depends."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest

@@ -1,7 +1,5 @@
 """What people see of failures, and the one click or command that helps. Pretended workers fail."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """One click makes the final video, which the page tells from the preview."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Ctrl K finds a job, frame, machine, setting or action, and opens or does it."""
 
-from __future__ import annotations
-
 import re
 
 from playwright.sync_api import Page, expect

@@ -1,7 +1,5 @@
 """Few words, one main action, and pictures that come back. The workers are pretended."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

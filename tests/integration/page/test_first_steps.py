@@ -1,7 +1,5 @@
 """From a new farm to the first frames, and the jobs of the person at this machine."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

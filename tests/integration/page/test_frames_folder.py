@@ -1,7 +1,5 @@
 """Where the frames of a job are: the page shows the folder, copies its path and opens it."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Frames are judged with a link to a locked farm, on a node that has neither them nor Blender."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json

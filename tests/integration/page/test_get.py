@@ -1,7 +1,5 @@
 """The buttons of `/get`."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

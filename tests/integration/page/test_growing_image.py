@@ -1,7 +1,5 @@
 """The page shows an image while a real Blender adds its ranges."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest

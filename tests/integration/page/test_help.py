@@ -1,7 +1,5 @@
 """The help answers while people type."""
 
-from __future__ import annotations
-
 import re
 
 from playwright.sync_api import Page, expect

@@ -1,7 +1,5 @@
 """The page says what holds have saved."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The page of a script's job, and the player of a job with the whole shot first."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

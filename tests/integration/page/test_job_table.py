@@ -1,7 +1,5 @@
 """The table of jobs: sorted, filtered, changed and sized as people need it."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -3,8 +3,6 @@
 Two real nodes run in a time lapse on a network of their own. Each has a task, and a third waits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import socketserver

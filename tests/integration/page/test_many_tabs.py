@@ -1,7 +1,5 @@
 """A browser has six connections to a node, for all its tabs and the pages that it has cached."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import time

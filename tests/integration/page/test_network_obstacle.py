@@ -1,7 +1,5 @@
 """The line about a firewall or a foreign network, and what a refused browser reads."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

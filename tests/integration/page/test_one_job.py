@@ -1,7 +1,5 @@
 """The views of a single job. A farm of one machine has rendered two jobs; one frame has failed."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import NamedTuple

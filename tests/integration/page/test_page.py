@@ -1,7 +1,5 @@
 """The page in the order of a farm's life, from an empty farm on, while machines fail."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The page stops the node of its own machine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

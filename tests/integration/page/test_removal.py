@@ -1,7 +1,5 @@
 """The page removes the node of its own machine, and asks about that when the add-on is gone."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A finished job says that it is out of date, and is rendered again with one click."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

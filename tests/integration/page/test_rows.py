@@ -1,7 +1,5 @@
 """Lists on the page: search, selection, and actions on the selected rows."""
 
-from __future__ import annotations
-
 import re
 from urllib.parse import quote
 

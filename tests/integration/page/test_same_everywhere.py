@@ -5,8 +5,6 @@ the headline, then each job or set with its state and progress. `NOTICES` has fa
 must show the notices with these codes, in the node's words.
 """
 
-from __future__ import annotations
-
 import re
 import uuid
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A set of jobs is one tile, one row and a contact sheet. The workers are pretended."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import uuid

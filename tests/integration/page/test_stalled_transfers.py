@@ -1,7 +1,5 @@
 """Page, terminal and add-on say on each node that results do not arrive, until they do."""
 
-from __future__ import annotations
-
 import re
 
 from playwright.sync_api import expect

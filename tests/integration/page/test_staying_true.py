@@ -1,7 +1,5 @@
 """The page over hours: hidden tabs, settings that others change, and requests that fail."""
 
-from __future__ import annotations
-
 import json
 import re
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """Jobs of one name are told apart, and those that wait are seen. The workers are pretended."""
 
-from __future__ import annotations
-
 import re
 
 from playwright.sync_api import Page, expect

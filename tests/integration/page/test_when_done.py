@@ -1,7 +1,5 @@
 """The page chooses what machines do when the queue is done, and cancels their warning."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from unittest.mock import AsyncMock
 

@@ -1,7 +1,5 @@
 """The page says only what is so, and speaks of frames and machines."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Fixtures for several tests of the worker: Blenders, and a small scene for each of them."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 import subprocess

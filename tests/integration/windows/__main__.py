@@ -4,8 +4,6 @@
 they name. Other arguments are passed to the pytest on Linux that starts Windows nodes.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import shutil

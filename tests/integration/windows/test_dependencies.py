@@ -1,7 +1,5 @@
 """The README's installation finds all packages on each system, processor and Python it names."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A Windows machine made of Wine, with Python 3.11, the program's libraries and Blender."""
 
-from __future__ import annotations
-
 import ctypes
 import hashlib
 import os

@@ -5,8 +5,6 @@
 one.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

@@ -5,8 +5,6 @@ of the later writes in their order. The database is synced only at checkpoints, 
 return to any state since the last one. The log is compacted only below the checkpoint.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from flamenco_p2p.raft.effects import InstallSnapshot, Persist

@@ -4,8 +4,6 @@ It models the real driver: it holds messages back until their token is durable, 
 copies databases and rows, and answers clients. A crash loses all of its state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 

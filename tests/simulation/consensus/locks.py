@@ -5,8 +5,6 @@ needs real tables (tests/unit/store/merge/test_newcomers). Owners misuse a lapto
 of its removal: before that, it is one of the farm's machines for all that it can reach.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from functools import partial
 

@@ -3,8 +3,6 @@
 The node can start, crash, stall, sleep and leave. While it stalls, events wait or are lost.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from random import Random

@@ -3,8 +3,6 @@
 Bugs are planted only there, so that none stays in this process.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import partial
 

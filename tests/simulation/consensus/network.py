@@ -4,8 +4,6 @@ Messages are late, lost, duplicated or reordered, and links can be cut in one di
 model of TCP, because the core must work without order and without delivery.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable
 from random import Random

@@ -3,8 +3,6 @@
 A change of one option does not affect the others, so that runs can be reduced.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from random import Random
 

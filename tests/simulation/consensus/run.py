@@ -1,7 +1,5 @@
 """One run of the simulation: faults, the calm after them, and the result."""
 
-from __future__ import annotations
-
 import traceback
 from dataclasses import dataclass, field
 from time import perf_counter

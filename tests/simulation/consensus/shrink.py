@@ -4,8 +4,6 @@ A greedy search keeps each change after which the run still breaks the same rule
 not be minimal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 

@@ -10,8 +10,6 @@ then done. ("gone", id) -> (hlc,): a tombstone, after which all rows of the job 
 with rows of the real lock.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 import msgspec

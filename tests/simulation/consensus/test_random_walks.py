@@ -5,8 +5,6 @@ proportion. Seeds run in their own processes, on all cores, and their output is 
 failed test.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The readable transcript of a run, and short names for ids."""
 
-from __future__ import annotations
-
 import sys
 from collections import deque
 from zlib import crc32

@@ -4,8 +4,6 @@ People and workers on random machines submit jobs, complete and re-render tasks,
 delete jobs, through the leader that their machine knows. All requests are recorded.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from random import Random
 from typing import TYPE_CHECKING

@@ -3,8 +3,6 @@
 A running hash of everything that happened shows whether two runs are equal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from heapq import heappop, heappush
 from random import Random

@@ -1,7 +1,5 @@
 """`python -m tests.simulation.explorer`: explore all scenes, or one, as deep as the time allows."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

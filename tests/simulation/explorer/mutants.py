@@ -4,8 +4,6 @@ One of the two must find each mistake. Random walks find those in merging and in
 (tests/simulation/consensus/mutants/random_walks).
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from concurrent.futures import ProcessPoolExecutor

@@ -4,8 +4,6 @@ The real core is pickled between two events. Each result (node, event) -> (node,
 computed only once, because many states of the cluster differ only in the messages in flight.
 """
 
-from __future__ import annotations
-
 import pickle
 import re
 from typing import NamedTuple

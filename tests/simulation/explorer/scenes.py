@@ -1,7 +1,5 @@
 """Initial states for the explorer, near the classic mistakes, and how far it goes from them."""
 
-from __future__ import annotations
-
 from itertools import permutations
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ A breadth-first search finds a broken rule with the fewest moves. States that di
 names of the nodes are visited once.
 """
 
-from __future__ import annotations
-
 from time import perf_counter
 from typing import NamedTuple
 

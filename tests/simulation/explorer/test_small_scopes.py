@@ -1,7 +1,5 @@
 """Every rule holds, whatever happens to three nodes within a few moves."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulation.explorer.scenes import SCENES

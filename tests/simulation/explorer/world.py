@@ -4,8 +4,6 @@ A term has one leader. A committed entry is durable on a majority, never changes
 later leader. A node votes once in a term. No node sends anything that is not durable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cache
 from itertools import combinations

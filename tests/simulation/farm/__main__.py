@@ -1,7 +1,5 @@
 """`python -m tests.simulation.farm`: run many seeds, or tell the story of one."""
 
-from __future__ import annotations
-
 import argparse
 import gc
 import itertools

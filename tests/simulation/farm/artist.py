@@ -1,7 +1,5 @@
 """What an artist does to the files of a project, with other programs than the farm."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A run of laws 5 and 6: versions of one shot, while an artist works in its folders."""
 
-from __future__ import annotations
-
 import random
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ one log; a machine with other history sends its changed rows, and then gets the 
 Any change of the network may interrupt this. tests/simulation/consensus checks the core itself.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import sqlite3

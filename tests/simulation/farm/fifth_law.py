@@ -4,8 +4,6 @@ Only a person's own change of a file is consent; "Replace" is not. What a person
 another name, but stays in its folder. That includes links, and the farm's copies of retouches.
 """
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 
 from flamenco_p2p.common.results.writer import is_backup

@@ -1,7 +1,5 @@
 """Which machines cannot dial which, although they are in one part of the farm."""
 
-from __future__ import annotations
-
 from tests.simulation.farm.virtual_time import now_s
 
 CALLS_BACK_AFTER_S = 3.0

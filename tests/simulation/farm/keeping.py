@@ -1,7 +1,5 @@
 """What the artist's machine and the workers do for a job that keeps frames of an earlier one."""
 
-from __future__ import annotations
-
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import FIRST_EPOCH

@@ -6,8 +6,6 @@
 4. Every job ends or says what it waits for; no attempt stays open; all nodes show the same.
 """
 
-from __future__ import annotations
-
 import asyncio
 import io
 import zipfile

@@ -4,8 +4,6 @@ Something may happen before each call and after each change, except just before 
 or deleted: no program can guard the instant between its last look and that call.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections import deque

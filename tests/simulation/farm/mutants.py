@@ -1,7 +1,5 @@
 """Faults that the program has had or could have. Planted, they show that the laws can break."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from contextlib import AbstractContextManager, contextmanager

@@ -1,7 +1,5 @@
 """A machine, and the node that runs on it: the real parts, put together as in `node.py`."""
 
-from __future__ import annotations
-
 import asyncio
 from unittest.mock import patch
 

@@ -1,7 +1,5 @@
 """People's requests: they go through the API's handlers, and into the record."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from uuid import NAMESPACE_OID, uuid5

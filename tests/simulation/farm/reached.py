@@ -1,7 +1,5 @@
 """Counts the states for which the laws were written, to show that the runs get there."""
 
-from __future__ import annotations
-
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.raft.types import EntryKind

@@ -3,8 +3,6 @@
 The laws compare the farm with this record, to which the program adds nothing.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field

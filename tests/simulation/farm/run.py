@@ -1,7 +1,5 @@
 """Runs a scenario: the steps, then all machines together until the farm is at rest."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -3,8 +3,6 @@
 A step that makes no sense when its time comes does nothing, so any step can be left out.
 """
 
-from __future__ import annotations
-
 import random
 from typing import NamedTuple
 

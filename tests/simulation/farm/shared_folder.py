@@ -1,7 +1,5 @@
 """Saves a file in a shared folder as Blender and FFmpeg do: through a staging folder."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from flamenco_p2p.common.results.staging import new_staging_name, put_staged_in_place

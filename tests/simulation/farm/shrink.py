@@ -1,7 +1,5 @@
 """Reduces a failing scenario. A greedy search keeps each change after which the same law breaks."""
 
-from __future__ import annotations
-
 from tests.simulation.farm.run import Outcome, simulate
 from tests.simulation.farm.scenario import Hardware, Plan
 

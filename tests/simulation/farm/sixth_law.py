@@ -1,7 +1,5 @@
 """Law 6: what the farm says about a folder is true, and a version's number never changes."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """What a node has instead of child processes, connections and the files of logs."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import asynccontextmanager
 from functools import cache

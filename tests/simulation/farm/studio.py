@@ -1,7 +1,5 @@
 """Carries out the steps of `artist_scenario`, and lets laws 5 and 6 watch them."""
 
-from __future__ import annotations
-
 import random
 from contextlib import contextmanager, suppress
 from functools import partial

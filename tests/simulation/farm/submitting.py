@@ -1,7 +1,5 @@
 """What an artist's machine does in the output folder at a submission, with the real code."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """Some seeds of the simulation. They run in processes of their own, which fix the order of sets."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -3,8 +3,6 @@
 Nothing runs in a thread: work for one runs on the loop, after the delay of its process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import random

@@ -1,7 +1,5 @@
 """A worker that sends the requests of the real one, and renders by waiting."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """A Blender that only has costs. Its record and its decisions on keys and passes are real."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from flamenco_p2p.common.protocol.keys import FrameKey, KeySet

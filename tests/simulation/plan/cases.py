@@ -1,7 +1,5 @@
 """The grid of jobs and farms, and the shortest time that each could take."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Let machines render a case's job. They talk to the manager as workers do."""
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import math

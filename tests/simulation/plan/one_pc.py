@@ -3,8 +3,6 @@
 Time passes in ticks. In each one, the Blenders that need cores or the card get equal parts of them.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Simulates weeks of studios of several sizes, and prints how fair and how fast the queue was."""
 
-from __future__ import annotations
-
 import argparse
 
 from rich.console import Console

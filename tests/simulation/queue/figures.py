@@ -1,7 +1,5 @@
 """Measures a simulated studio."""
 
-from __future__ import annotations
-
 from statistics import fmean, median
 from typing import NamedTuple
 

@@ -7,8 +7,6 @@ Machines take whole frames, and must open a file first.
 tuned on.
 """
 
-from __future__ import annotations
-
 import sys
 from dataclasses import dataclass, field
 from math import exp, sin

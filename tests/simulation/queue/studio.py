@@ -4,8 +4,6 @@ Half of the people always have work, in one job or in many. The others come and 
 submits a small job now and then. Frames differ within a job, and machines in their speed.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping

@@ -14,8 +14,6 @@ ways that some tests must avoid:
 With another home folder, or with variables for Blender or its colours, a new Blender starts.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -3,8 +3,6 @@
 Importing takes most of the time of a start. `tests.support.forks` names the differences.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Imports the program, and runs a module in each fork."""
 
-from __future__ import annotations
-
 import os
 import runpy
 from importlib import import_module

@@ -6,8 +6,6 @@ environment, and gets signals as usual. It differs from a new process in that it
 caller, `ps` shows the server's command line, and it ignores Python's own variables.
 """
 
-from __future__ import annotations
-
 import atexit
 import hashlib
 import os

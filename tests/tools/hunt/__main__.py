@@ -3,8 +3,6 @@
 A round's seed decides its conditions, so `--seed N --rounds 1` repeats them.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """A plugin of pytest that shuffles the tests, and makes the threads of their process irregular."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time

@@ -1,7 +1,5 @@
 """The lane for today's Blenders: their wheels, and one real program."""
 
-from __future__ import annotations
-
 import os
 import platform
 import sys

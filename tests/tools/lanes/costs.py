@@ -1,7 +1,5 @@
 """Tables of the time that lanes and files of tests have taken."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 

@@ -3,8 +3,6 @@
 Without paths and marks, pytest runs the lane `quick`.
 """
 
-from __future__ import annotations
-
 import sys
 from functools import cache
 from pathlib import Path

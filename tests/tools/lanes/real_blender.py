@@ -4,8 +4,6 @@ Unlike a wheel, it has a window, and Blender's own command line and log. Nothing
 program and all its libraries, down to the C library, lie in one folder.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """The outcomes of all runs of pytest below one command, from their JUnit reports."""
 
-from __future__ import annotations
-
 import os
 import uuid
 from collections import Counter

@@ -1,7 +1,5 @@
 """Runs checks and pytest as programs, and finds the packages that they lack."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

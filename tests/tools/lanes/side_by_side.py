@@ -3,8 +3,6 @@
 Each lane has phases that leave cores idle: its downloads, tests that wait, and its last tests.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

@@ -1,7 +1,5 @@
 """The lanes, the programs that each needs, and the rule that gives a test its lanes."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Set
 from pathlib import PurePath

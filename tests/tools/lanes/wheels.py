@@ -1,7 +1,5 @@
 """A Python with nothing but the wheel `bpy`, for each of today's Blenders."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 They are files, so that they can be read in the repository and a node need not import the commands.
 """
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ shots of the shipped scene. That takes about five minutes, and needs `xvfb`, Chr
 as a Python module, which has the denoiser. Look at each picture before you commit it.
 """
 
-from __future__ import annotations
-
 import argparse
 import io
 import os

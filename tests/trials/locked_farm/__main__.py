@@ -1,7 +1,5 @@
 """Locks a farm while it renders, and lets it grow, split and restart; or measures encryption."""
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A machine outside renders over a slow line, which breaks while scene and results travel."""
 
-from __future__ import annotations
-
 import json
 import random
 import struct

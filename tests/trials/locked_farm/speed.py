@@ -1,7 +1,5 @@
 """An open and a locked farm of two nodes at 1 Gbit/s: the speed of a file, and of tasks."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import json

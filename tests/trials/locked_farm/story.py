@@ -1,7 +1,5 @@
 """A farm of three renders one job while everything happens to it that a lock brings."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

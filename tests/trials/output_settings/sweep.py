@@ -1,7 +1,5 @@
 """Render a case with Blender alone and through the worker, with previews, holds and raw passes."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

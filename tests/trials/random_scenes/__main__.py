@@ -4,8 +4,6 @@
 stay in the folder.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

@@ -1,7 +1,5 @@
 """Compares what Blender alone and the farm make of many random scenes."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence

@@ -4,8 +4,6 @@ Renders the scenes of `tests/support/projects/images_in_ranges.py` with `submit 
 image is rendered, a node is killed in the middle of a range, and one that was off joins.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import re

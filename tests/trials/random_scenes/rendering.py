@@ -1,7 +1,5 @@
 """Makes random scenes, and renders them with Blender alone and with a farm of two nodes."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

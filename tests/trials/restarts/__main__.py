@@ -4,8 +4,6 @@ After a failure the last line has the seed. It repeats the load and the moments 
 the timing always differs.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import shutil

@@ -4,8 +4,6 @@ The checks use HTTP: no acknowledged job or completion is lost, nothing is stuck
 ends completed and is never assigned again after its acknowledged completion.
 """
 
-from __future__ import annotations
-
 import asyncio
 import uuid
 from collections import Counter
@@ -90,7 +88,7 @@ async def _retry(request: Callable[[], Awaitable[T]]) -> T:
     while True:
         try:
             return await request()
-        except (OSError, TimeoutError):
+        except OSError, TimeoutError:
             await asyncio.sleep(RETRY_S)
 
 

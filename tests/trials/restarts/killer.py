@@ -3,8 +3,6 @@
 This process has no threads, because it forks the runs.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import signal

@@ -4,8 +4,6 @@ The ledger is built from the records that runs send before and after each propos
 without an answer may have been applied or not; one with an answer was.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass, field
 

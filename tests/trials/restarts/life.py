@@ -1,7 +1,5 @@
 """One run: open everything, check it, then change the farm until killed."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sqlite3

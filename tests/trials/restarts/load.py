@@ -6,8 +6,6 @@ take tasks of any job. A client first finishes what earlier runs left undone: a 
 deletion, or a task.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 

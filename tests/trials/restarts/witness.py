@@ -4,8 +4,6 @@ Everything acknowledged must be there, and everything there must have been propo
 is quick. `check_files_fully` also recounts every derived column and reads every page and log entry.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterable
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Three machines copy a real Blender, update themselves, and go back from broken versions."""
 
-from __future__ import annotations
-
 import argparse
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Installations of this program and a portable Blender, made without the Internet."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The scenarios in which a farm of real installations gets Blender and new versions."""
 
-from __future__ import annotations
-
 import json
 import random
 import subprocess

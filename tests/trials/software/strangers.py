@@ -1,7 +1,5 @@
 """People's files in the program's folders, under the names that the program uses."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from pathlib import Path

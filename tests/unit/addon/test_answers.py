@@ -1,7 +1,5 @@
 """The add-on reads the farm's answers."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from blender_addon.core.answers import Job, Notice, read_job, read_test_frames

@@ -1,7 +1,5 @@
 """The conditions of jobs in the panel."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which frames a job renders, and when it asks, depends on the files that are there already."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 

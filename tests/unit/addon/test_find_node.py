@@ -1,7 +1,5 @@
 """The add-on finds the data folder of this machine's node."""
 
-from __future__ import annotations
-
 import io
 import sys
 import uuid

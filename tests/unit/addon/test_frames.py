@@ -1,7 +1,5 @@
 """The add-on and the farm read lists of frames in the same way."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

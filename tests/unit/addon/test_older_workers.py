@@ -1,7 +1,5 @@
 """Without a node on its machine, the add-on itself protects files from older workers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 

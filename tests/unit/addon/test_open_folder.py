@@ -1,7 +1,5 @@
 """The add-on finds a job's output folder and its newest frame."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Which program the add-on unpacks and starts, and what it says where none can run."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """A report is made, whatever is left of the node's program."""
 
-from __future__ import annotations
-
 import json
 import socket
 import sys

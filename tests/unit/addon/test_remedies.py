@@ -1,7 +1,5 @@
 """A job that needs help has one button."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

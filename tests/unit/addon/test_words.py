@@ -1,7 +1,5 @@
 """Short texts about the farm for the panel."""
 
-from __future__ import annotations
-
 from blender_addon.core.answers import Worker, read_cards
 from blender_addon.core.formatting import workers_text
 

@@ -3,8 +3,6 @@
 Files, replication and handlers are real. The test chooses the manager and the nodes that are up.
 """
 
-from __future__ import annotations
-
 import asyncio
 import io
 from collections.abc import AsyncIterator, Sequence

@@ -1,7 +1,5 @@
 """Nodes with the real operations for other nodes."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from collections.abc import AsyncIterator

@@ -3,8 +3,6 @@
 They have the real middlewares on real sockets, and handlers that answer with the node's name.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress

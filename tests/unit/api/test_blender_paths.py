@@ -1,7 +1,5 @@
 """Handlers that find and check Blender on this machine, on a real socket."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Requests from web pages of other sites are recognised by their headers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

@@ -1,7 +1,5 @@
 """An unexpected error names itself."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

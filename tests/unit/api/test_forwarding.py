@@ -1,7 +1,5 @@
 """Any node answers every request: routing, forwarding, and changes of the manager."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncIterator, Iterator

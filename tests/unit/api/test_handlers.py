@@ -1,7 +1,5 @@
 """Handlers are imported when they are needed; here all of them are."""
 
-from __future__ import annotations
-
 from inspect import getclosurevars, iscoroutinefunction
 from types import NoneType, UnionType
 from typing import Any, get_args, get_type_hints

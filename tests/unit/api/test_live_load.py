@@ -1,7 +1,5 @@
 """The load of a machine is measured even if its disk fails."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Who counts as a person at this machine."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

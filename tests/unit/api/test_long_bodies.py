@@ -1,7 +1,5 @@
 """Long uploads pass through any node to the manager without being kept in memory."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator

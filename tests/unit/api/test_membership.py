@@ -1,7 +1,5 @@
 """Handlers for the farm's nodes, on a real socket."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator

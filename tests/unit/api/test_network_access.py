@@ -1,7 +1,5 @@
 """Access by host name and by network."""
 
-from __future__ import annotations
-
 import socket
 from types import SimpleNamespace
 from typing import Any, cast

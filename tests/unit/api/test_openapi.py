@@ -1,7 +1,5 @@
 """The API's description as an OpenAPI document."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

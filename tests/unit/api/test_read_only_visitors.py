@@ -1,7 +1,5 @@
 """Read-only visitors cannot change anything, if a setting says so."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any, cast
 

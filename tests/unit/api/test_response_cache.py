@@ -1,7 +1,5 @@
 """The cache for responses that many clients request."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The addresses on which a node serves."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """What systemd, desktops, macOS and Windows read in the entries."""
 
-from __future__ import annotations
-
 import plistlib
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Switching the start at login on and off, with stand-ins for the programs of each system."""
 
-from __future__ import annotations
-
 import plistlib
 import subprocess
 from collections.abc import Callable

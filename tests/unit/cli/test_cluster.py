@@ -1,7 +1,5 @@
 """The output of `status`, `nodes` and `accept`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """`submit` announces its scene before the command is imported, if this machine may render it."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Iterator

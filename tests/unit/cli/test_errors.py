@@ -1,7 +1,5 @@
 """What a command prints, and its exit status, when it fails."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Hints name the program as it can be typed, and failures without a terminal are shown."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

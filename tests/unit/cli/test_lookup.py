@@ -1,7 +1,5 @@
 """Finding nodes, jobs and tasks by what people type."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any

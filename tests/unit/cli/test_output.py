@@ -1,7 +1,5 @@
 """Control characters from other people and machines cannot manipulate the terminal."""
 
-from __future__ import annotations
-
 import json
 import logging
 

@@ -1,7 +1,5 @@
 """`settings` and `variables`, with a fake farm."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

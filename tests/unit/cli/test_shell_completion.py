@@ -1,7 +1,5 @@
 """Shell completion: which names it offers, with and without a node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A person can submit a scene although files are missing."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

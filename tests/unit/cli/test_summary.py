@@ -1,7 +1,5 @@
 """Jobs in a table have the same states as on the page, and are filtered by them."""
 
-from __future__ import annotations
-
 from flamenco_p2p.cli.summary import (
     StateFilter,
     activity_text,

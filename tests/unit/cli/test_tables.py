@@ -1,7 +1,5 @@
 """Tables fit into the terminal without breaking ids."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

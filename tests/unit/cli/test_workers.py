@@ -1,7 +1,5 @@
 """What the terminal says about a worker whose status shall change."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.cli.workers import _request_text

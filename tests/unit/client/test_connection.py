@@ -1,7 +1,5 @@
 """Addresses that people type, and what they read if a node cannot be reached."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The client with answers that a node of this version does not give. See also `test_client`."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import aclosing
 from dataclasses import dataclass, field

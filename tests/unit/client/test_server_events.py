@@ -1,7 +1,5 @@
 """A node's stream of events, split at any place."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import pytest

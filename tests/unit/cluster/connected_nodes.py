@@ -1,7 +1,5 @@
 """Nodes with only a transport, connected over loopback."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import socket

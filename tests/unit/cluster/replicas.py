@@ -1,7 +1,5 @@
 """Replicas of one farm in one process, with real files and an in-memory network."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import AsyncIterator, Awaitable, Callable

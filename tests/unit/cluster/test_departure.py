@@ -1,7 +1,5 @@
 """A node leaves its farm only if the other members have all data."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """What a node answers while its data is incomplete."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """People get one message, even if several things fail at once."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Names become one line without surrounding spaces in all requests."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """A compiler with a folder of scripts, and the child process it needs."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

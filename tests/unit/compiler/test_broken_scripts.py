@@ -1,7 +1,5 @@
 """Broken scripts are left out of the list of job types, and their errors are reported."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 

@@ -2,8 +2,6 @@
 
 # ruff: noqa: E501 - a table of scripts and results reads best with one case per line
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Compile jobs through a child process."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which files are job types, and their names."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

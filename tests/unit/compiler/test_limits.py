@@ -1,7 +1,5 @@
 """Scripts that exceed a limit fail with an error, and the next compilation works."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator

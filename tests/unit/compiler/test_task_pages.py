@@ -1,7 +1,5 @@
 """Slices contain every task and dependency, and stay within the size limit."""
 
-from __future__ import annotations
-
 import msgspec
 from hypothesis import given, settings
 from hypothesis import strategies as st

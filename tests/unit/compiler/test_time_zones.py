@@ -1,7 +1,5 @@
 """A compilation uses the time zone of the submitter."""
 
-from __future__ import annotations
-
 import os
 import time
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The zip file of Blender's add-on."""
 
-from __future__ import annotations
-
 import ast
 import io
 import subprocess

@@ -1,7 +1,5 @@
 """Where the add-on is found, and whether a program has come with it."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The files that the download for Linux installs in the user's home folder, and their removal."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

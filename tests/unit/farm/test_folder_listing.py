@@ -1,7 +1,5 @@
 """Nothing in the listing of a program's folder leads out of that folder."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.common.errors import Refused

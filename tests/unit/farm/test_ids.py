@@ -1,7 +1,5 @@
 """Ids of jobs and tasks are converted to text and back, and sort by time."""
 
-from __future__ import annotations
-
 import string
 import uuid
 

@@ -1,7 +1,5 @@
 """People read what a machine renders with."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.devices import (

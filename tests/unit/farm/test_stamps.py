@@ -1,7 +1,5 @@
 """Stamps keep the order of decisions and the time of day apart."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,7 +1,5 @@
 """Which machine stays on, and what each system is asked. No call here reaches a system."""
 
-from __future__ import annotations
-
 import ctypes
 import sys
 from itertools import product

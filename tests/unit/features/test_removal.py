@@ -1,7 +1,5 @@
 """When a node that came with the add-on asks whether it stays."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

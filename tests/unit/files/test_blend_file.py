@@ -1,7 +1,5 @@
 """Reading the Blender version from the first bytes of a file."""
 
-from __future__ import annotations
-
 import gzip
 from pathlib import Path
 

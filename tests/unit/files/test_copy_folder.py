@@ -1,7 +1,5 @@
 """A copied program counts only while it has the files with which it has arrived."""
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Results take the names of existing files only as far as the artist has agreed."""
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Files that only stand for others are recognized."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Results are delivered to the output folder, and no file of the artist is ever lost."""
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Files that are still being written are neither hidden, nor left behind, nor taken for frames."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Other users cannot read the data folder, but reach what is shared in it."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

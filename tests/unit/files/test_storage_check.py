@@ -1,7 +1,5 @@
 """Whether jobs can be stored in a folder."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

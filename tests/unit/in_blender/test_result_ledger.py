@@ -1,7 +1,5 @@
 """Marks and the ledger of a shared folder tell which files the farm has made."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 

@@ -1,7 +1,5 @@
 """Files for a shared folder wait in a staging folder until they are complete."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

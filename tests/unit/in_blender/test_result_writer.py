@@ -1,7 +1,5 @@
 """The writer replaces only what the farm has made, and sets all else aside."""
 
-from __future__ import annotations
-
 import errno
 import os
 import random

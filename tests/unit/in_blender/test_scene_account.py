@@ -1,7 +1,5 @@
 """A scene is kept where that pays, and its checks stay within the budget of the one check."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.common.check import budget

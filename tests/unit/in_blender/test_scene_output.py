@@ -1,7 +1,5 @@
 """A job saves its frames under the names that Blender gives them."""
 
-from __future__ import annotations
-
 import threading
 from pathlib import Path
 from types import SimpleNamespace

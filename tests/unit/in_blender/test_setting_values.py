@@ -1,7 +1,5 @@
 """Evaluation of a job type's settings and expressions, without Blender."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

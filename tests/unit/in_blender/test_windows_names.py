@@ -1,7 +1,5 @@
 """Names that Windows cannot hold, and folders that it does not tell apart."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A manager that sends notifications through a given channel, with short delays."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The manager notifies a chat room about jobs."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import AsyncIterator, Callable

@@ -1,7 +1,5 @@
 """The manager sends mail about jobs, through a real server on loopback."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """The connection to an MQTT broker; tests/integration/farm/test_mqtt uses a real broker."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A set of jobs causes one notification."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Flamenco's workers search for the farm with real datagrams on loopback."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import socket

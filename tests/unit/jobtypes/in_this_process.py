@@ -4,8 +4,6 @@ One takes a millisecond. Limits that only a child process can enforce are tested
 tests/unit/compiler.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path

@@ -3,8 +3,6 @@
 `python -m tests.unit.jobtypes.test_golden` stores the present results; review the difference.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

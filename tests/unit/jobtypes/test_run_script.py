@@ -1,7 +1,5 @@
 """The tasks of *Run a Script*, and what it refuses."""
 
-from __future__ import annotations
-
 from typing import Any
 from urllib.parse import parse_qs
 

@@ -1,7 +1,5 @@
 """The shipped job types make the documented tasks."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

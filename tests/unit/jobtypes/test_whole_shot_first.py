@@ -1,7 +1,5 @@
 """The order in which workers get the frames of a job with the whole shot first."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.unit.jobtypes.test_shipped_checks import render

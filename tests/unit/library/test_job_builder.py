@@ -1,7 +1,5 @@
 """Building a job from typed options, without Blender."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Submitting a job exactly once."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import nullcontext
 from types import SimpleNamespace

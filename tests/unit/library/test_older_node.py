@@ -1,7 +1,5 @@
 """The command and the add-on keep people's files, even if this machine's node would drop them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path

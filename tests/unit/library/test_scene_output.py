@@ -1,7 +1,5 @@
 """What `submit --output scene` says about the frames that exist."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

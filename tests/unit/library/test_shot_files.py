@@ -1,7 +1,5 @@
 """Which files a folder or a wildcard stands for, and what their jobs are called."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

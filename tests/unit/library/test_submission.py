@@ -1,7 +1,5 @@
 """A person is asked once for each add-on."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

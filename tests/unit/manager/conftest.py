@@ -1,7 +1,5 @@
 """A farm for each test, and a way to let time pass."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 

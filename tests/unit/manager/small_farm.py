@@ -3,8 +3,6 @@
 Decisions, rows and events are real. Jobs are made task by task, without the compiler.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """After a clock that was two hours ahead is corrected, times and requests are right at once."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p import clock

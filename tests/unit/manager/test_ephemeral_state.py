@@ -1,7 +1,5 @@
 """Data that is not replicated reaches every node half a second later."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The manager's periodic work, by a clock that the tests set."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

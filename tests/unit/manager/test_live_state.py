@@ -1,7 +1,5 @@
 """Workers, leases and progress in memory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A node that starts managing, stops, and starts again."""
 
-from __future__ import annotations
-
 import weakref
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The farm's settings on one node."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """Only temporary nodes that are gone lose their keys."""
 
-from __future__ import annotations
-
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.decisions import ChangeAccess
 from flamenco_p2p.farm.ids import NodeId, format_id

@@ -1,7 +1,5 @@
 """Codes are good once, for ten minutes, on one line, and cannot be guessed."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Waking requests that wait."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.common.errors import NotManager

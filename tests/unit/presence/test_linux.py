@@ -1,7 +1,5 @@
 """Passwords and names of X displays, as Linux stores them."""
 
-from __future__ import annotations
-
 import struct
 
 import pytest

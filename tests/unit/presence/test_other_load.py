@@ -1,7 +1,5 @@
 """Load of programs that are not the farm's."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

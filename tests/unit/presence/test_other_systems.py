@@ -1,7 +1,5 @@
 """Windows and macOS, by recorded answers of their calls."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.presence import macos, windows

@@ -1,7 +1,5 @@
 """The fixtures, and the flag `--rewrite-transcripts`, which records the transcripts anew."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.unit.raft.small_cluster import SmallCluster

@@ -3,8 +3,6 @@
 A write becomes durable only when the test or the explorer syncs it; a crash loses all others.
 """
 
-from __future__ import annotations
-
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import Entry, HardState, SnapshotMetadata

@@ -3,8 +3,6 @@
 Messages that say nothing new, such as heartbeats, are left out.
 """
 
-from __future__ import annotations
-
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.in_memory_log import voters_in

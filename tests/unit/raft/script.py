@@ -4,8 +4,6 @@ The commands above a `----` are run, and what happened is written below it. Comm
 by `;` or lines.
 """
 
-from __future__ import annotations
-
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
 from tests.unit.raft.effect_text import EffectDescriber

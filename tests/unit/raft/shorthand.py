@@ -1,7 +1,5 @@
 """Shorthand for the tests of raft/: members by name, logs as strings."""
 
-from __future__ import annotations
-
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.in_memory_log import encode

@@ -4,8 +4,6 @@ Messages stay in transit until they are delivered, lost or repeated. Disks write
 the test syncs them.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from flamenco_p2p.raft import effects as e

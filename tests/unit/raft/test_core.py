@@ -1,7 +1,5 @@
 """`Core.step`: stalls, sleep, and the effects for the driver."""
 
-from __future__ import annotations
-
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.core import SLEEP_DETECTED_S

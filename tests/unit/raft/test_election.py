@@ -1,7 +1,5 @@
 """Elections: votes, pre-votes, leadership transfers and removed voters."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.raft import effects as e

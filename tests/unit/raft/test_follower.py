@@ -1,7 +1,5 @@
 """A follower's log: matching, truncation at the first conflict, acknowledgement when durable."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.raft import effects as e

@@ -1,7 +1,5 @@
 """The order of generations is total, and the common index is the longest common prefix."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 from hypothesis import given

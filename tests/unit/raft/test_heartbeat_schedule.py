@@ -1,7 +1,5 @@
 """Heartbeats are rare while nothing happens, and a dead leader is replaced as soon."""
 
-from __future__ import annotations
-
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.election import ELECTION_TIMEOUT_S

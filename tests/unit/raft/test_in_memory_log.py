@@ -1,7 +1,5 @@
 """A node's log: the origins of its entries, voters, seals, and whether the farm is unused."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

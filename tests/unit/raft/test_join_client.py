@@ -1,7 +1,5 @@
 """Joining another generation: sealing, sending rows, and the switch."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.raft import effects as e

@@ -1,7 +1,5 @@
 """Which generations a node knows, and which one it should join."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.raft import effects as e

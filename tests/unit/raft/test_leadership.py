@@ -1,7 +1,5 @@
 """A leader's answers to reads and proposals."""
 
-from __future__ import annotations
-
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.leadership import MAX_UNCOMMITTED_BYTES

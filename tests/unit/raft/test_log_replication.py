@@ -1,7 +1,5 @@
 """A leader's log replication and commit index."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.raft import effects as e

@@ -1,7 +1,5 @@
 """Messages survive encoding, and invalid ones are dropped."""
 
-from __future__ import annotations
-
 from typing import Any, get_args
 
 import pytest

@@ -1,7 +1,5 @@
 """Changes of the voters: with a living majority, one at a time, and when nodes leave."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.raft import effects as e

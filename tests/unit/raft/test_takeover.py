@@ -1,7 +1,5 @@
 """Takeovers after the loss of the quorum, and the founding of farms."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.raft import effects as e

@@ -1,7 +1,5 @@
 """A temporary node follows the log, but never votes or leads."""
 
-from __future__ import annotations
-
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import NEVER_VOTES
 from tests.unit.raft.shorthand import names

@@ -1,7 +1,5 @@
 """`Core.next_tick`: a calm node needs few ticks, and a busy one gets them at once."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.raft import effects as e

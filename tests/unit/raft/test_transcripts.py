@@ -1,7 +1,5 @@
 """The scripts in transcripts/*.txt produce the transcripts that are recorded there."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

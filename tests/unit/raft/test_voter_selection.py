@@ -1,7 +1,5 @@
 """Voter selection: one change at a time, always with a living majority."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -1,7 +1,5 @@
 """The message of a completed task contains its memory use and remarks, and can be parsed."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.common.notices import said

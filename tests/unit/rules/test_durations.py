@@ -1,7 +1,5 @@
 """Durations are read and written in Go's notation, and described in words."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

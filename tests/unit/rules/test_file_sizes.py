@@ -1,7 +1,5 @@
 """Tests for sizes as text."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.common.units import size_text

@@ -1,7 +1,5 @@
 """A hook's progress through takeovers, merges and long backlogs."""
 
-from __future__ import annotations
-
 from msgspec import structs
 
 from flamenco_p2p.farm.hooks import (

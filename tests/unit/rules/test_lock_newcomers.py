@@ -1,7 +1,5 @@
 """Which histories were written outside a locked farm."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.ids import format_id

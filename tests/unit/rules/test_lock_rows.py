@@ -1,7 +1,5 @@
 """What the rows of a locked farm mean, also after parts of it have merged."""
 
-from __future__ import annotations
-
 from flamenco_p2p.farm.lock import AdmittedMachine, Link
 from flamenco_p2p.rules import lock as rows
 

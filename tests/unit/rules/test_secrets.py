@@ -1,7 +1,5 @@
 """Masking secrets, and leaving out what others have said."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.lock import Access

@@ -1,7 +1,5 @@
 """A line of arguments is split into words, and words are joined into a line."""
 
-from __future__ import annotations
-
 from shlex import join
 
 import pytest

@@ -4,8 +4,6 @@ A branch continues from the state of another farm as its own node, and merges th
 as a cluster would do it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import Any
 

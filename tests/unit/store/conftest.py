@@ -1,7 +1,5 @@
 """A farm without a manager for each test."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

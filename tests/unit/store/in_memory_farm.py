@@ -4,8 +4,6 @@ It has a real `FarmState` on a file, a clock that ticks once per decision, and s
 common steps.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Mapping, Sequence
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Creates new databases as copies, as SQLite needs up to 25 ms to create their tables."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A newer version of this program, which knows more levels of the farm's tables."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.store.schema import SCRIPTS

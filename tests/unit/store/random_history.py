@@ -4,8 +4,6 @@ hypothesis makes and shrinks moves (a word and three numbers), which become deci
 farm happens to contain. `recalculation` checks the results.
 """
 
-from __future__ import annotations
-
 from itertools import product
 from typing import Any
 

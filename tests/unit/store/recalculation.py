@@ -3,8 +3,6 @@
 It also checks rules that must hold between rows.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Each node cuts it as it happens to receive it, and one that joins gets much of it at once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from random import Random

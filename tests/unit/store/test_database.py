@@ -1,7 +1,5 @@
 """Opening databases: new, existing, of a newer version, and damaged."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from contextlib import closing

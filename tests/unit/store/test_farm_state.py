@@ -1,7 +1,5 @@
 """Applying decisions: once, together, or not at all."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Checking the database for damage."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import AsyncIterator
 from pathlib import Path

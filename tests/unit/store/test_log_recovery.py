@@ -1,7 +1,5 @@
 """Recovering entries from a damaged log."""
 
-from __future__ import annotations
-
 import random
 import shutil
 from contextlib import closing

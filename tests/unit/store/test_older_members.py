@@ -3,8 +3,6 @@
 The hashes below are those of the programs that knew only this level, after the same histories.
 """
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The ids of output folders, and the files that were delivered there."""
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Databases in the quarantine are kept for a while and within a budget."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Every named query matches the tables, and reads no more of them than necessary."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from collections.abc import Iterator

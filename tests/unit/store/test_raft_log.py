@@ -1,7 +1,5 @@
 """Entries that were made durable are read back in order, or the log reports its damage."""
 
-from __future__ import annotations
-
 import random
 import shutil
 import sqlite3
@@ -346,11 +344,11 @@ def test_a_flipped_byte_in_the_file_never_gives_a_wrong_entry(path: Path) -> Non
 def _read_all(path: Path) -> LoadedLog | None:
     try:
         log = RaftLog(path)
-    except (DamagedLog, sqlite3.DatabaseError):
+    except DamagedLog, sqlite3.DatabaseError:
         return None
     try:
         return log.load(0)
-    except (DamagedLog, sqlite3.DatabaseError):
+    except DamagedLog, sqlite3.DatabaseError:
         return None
     finally:
         log.close()

@@ -1,7 +1,5 @@
 """Rules that hold after any sequence of decisions."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Snapshots are complete, and replace the farm's database completely or not at all."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sqlite3

@@ -1,7 +1,5 @@
 """Members with the same data have the same hash, and all others a different one."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A version's number is stored, never changes, and is not given again."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 from flamenco_p2p.farm import job_decisions as jd

@@ -1,7 +1,5 @@
 """The free disk space of a node, as a `DiskSpace` for tests of submissions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

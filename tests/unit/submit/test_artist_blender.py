@@ -1,7 +1,5 @@
 """A second Blender looks for used add-ons, but only if there may be any."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

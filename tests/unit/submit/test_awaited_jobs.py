@@ -1,7 +1,5 @@
 """Which paths of a new job lead to results of the job that it waits for."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.files import OutputFile

@@ -1,7 +1,5 @@
 """A colour configuration is copied with its tables, wherever it looks for them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Uploading a job's files: only new ones are read, and changing ones are read again."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Copying kept frames within a shared folder loses no retouch."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.common.results.writer import Writer

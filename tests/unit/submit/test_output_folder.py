@@ -1,7 +1,5 @@
 """An unusable output folder is noticed before rendering."""
 
-from __future__ import annotations
-
 import errno
 import os
 import subprocess

@@ -3,8 +3,6 @@
 Problems that need a real .blend are tested in integration/test_scene_dependencies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Only what the artist allows leaves the machine, and programs in add-ons keep their platform."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

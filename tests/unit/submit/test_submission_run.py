@@ -1,7 +1,5 @@
 """Submitting one .blend to a farm that is not always available."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

@@ -1,7 +1,5 @@
 """File operations use another method if the file system does not support the first one."""
 
-from __future__ import annotations
-
 import errno
 import os
 import subprocess

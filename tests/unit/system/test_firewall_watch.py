@@ -1,7 +1,5 @@
 """When a node names its firewall, and what its button does. The system is a stand-in."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import sys

@@ -1,7 +1,5 @@
 """Files tell whether there may be a card to render with, and when cards or drivers change."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Hardware and load of this machine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The interfaces are read anew whenever the last reading may be outdated."""
 
-from __future__ import annotations
-
 from itertools import count
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """On a Mac, refusals and waits name the permission for people's folders."""
 
-from __future__ import annotations
-
 import errno
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The networks of this machine."""
 
-from __future__ import annotations
-
 import socket
 from typing import NamedTuple
 

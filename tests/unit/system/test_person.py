@@ -1,7 +1,5 @@
 """Users without a name or a home folder, as in some containers."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from pathlib import Path

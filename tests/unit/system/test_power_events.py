@@ -1,7 +1,5 @@
 """Handling of sleep, wake-up and shutdown of the machine."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import AsyncIterator, Sequence

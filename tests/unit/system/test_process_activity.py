@@ -1,7 +1,5 @@
 """Programs that do nothing are given up, but not those that have to wait for people."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 

@@ -1,7 +1,5 @@
 """A node keeps to the cores and the memory that Slurm, Kubernetes or Docker grant it."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """This machine's network cards, and packets that never leave it."""
 
-from __future__ import annotations
-
 import socket
 from types import SimpleNamespace
 

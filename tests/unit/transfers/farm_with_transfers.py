@@ -5,8 +5,6 @@ Nothing runs in the background: tests call each step. Farms of separate processe
 tests/integration/network.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import sqlite3

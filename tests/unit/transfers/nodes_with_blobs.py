@@ -3,8 +3,6 @@
 There is no farm: tests decide which nodes are online.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Sequence

@@ -1,7 +1,5 @@
 """A job gets the results of the job that it waits for, as far as its scene reads them."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 The other files of a deleted job do not stay for ever.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

@@ -1,7 +1,5 @@
 """Results are delivered, sooner or later."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from contextlib import closing

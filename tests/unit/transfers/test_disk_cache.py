@@ -1,7 +1,5 @@
 """Which files are deleted when the disk is full, and which are always kept."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

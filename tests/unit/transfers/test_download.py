@@ -1,7 +1,5 @@
 """Blobs are downloaded from any node that has them, and verified."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator

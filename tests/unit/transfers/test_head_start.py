@@ -1,7 +1,5 @@
 """Idle machines download a job's files while the submitting node still stores the later ones."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A task gets its files from any node, and its results are stored."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """An image does not wait for a machine that is gone with a finished range."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Fetching results to a machine that runs no node."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A machine with a copy of a removed one's data folder takes over its jobs."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.common.errors import Conflict

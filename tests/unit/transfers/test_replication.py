@@ -1,7 +1,5 @@
 """Important files are on two nodes."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Delivered results that the artist's node lacks come back, or are rendered again."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from contextlib import closing

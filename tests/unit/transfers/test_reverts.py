@@ -1,7 +1,5 @@
 """Going back to a version, among other machines and jobs."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

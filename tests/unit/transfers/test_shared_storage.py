@@ -1,7 +1,5 @@
 """Machines compare the folders that a setting calls shared."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A transfer that does not move is what its job waits for, and the job says so."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import asynccontextmanager, contextmanager
 from unittest.mock import patch

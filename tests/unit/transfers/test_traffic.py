@@ -1,7 +1,5 @@
 """Transfer rates and remaining bytes."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

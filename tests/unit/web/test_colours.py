@@ -1,7 +1,5 @@
 """Text on the page has enough contrast for everybody, as WCAG defines it, in both themes."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The help finds what people look for in their own words."""
 
-from __future__ import annotations
-
 from collections import Counter
 from pathlib import Path
 

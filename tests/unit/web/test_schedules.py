@@ -1,7 +1,5 @@
 """The page and the terminal offer the same presets for sleep schedules."""
 
-from __future__ import annotations
-
 import re
 
 from msgspec import to_builtins

@@ -1,7 +1,5 @@
 """Every setting of the farm can be changed on the page."""
 
-from __future__ import annotations
-
 import re
 
 from flamenco_p2p.api.pages.farm_page import FOLDER

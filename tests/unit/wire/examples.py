@@ -1,7 +1,5 @@
 """Example records of the farm for several tests."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec import json

@@ -1,7 +1,5 @@
 """Attempts and errors in JSON."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from flamenco_p2p.farm.ids import WorkerId

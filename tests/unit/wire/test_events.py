@@ -1,7 +1,5 @@
 """Events as clients receive them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The farm as a whole in JSON."""
 
-from __future__ import annotations
-
 from msgspec import Raw
 from msgspec.json import decode
 

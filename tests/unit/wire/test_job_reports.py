@@ -1,7 +1,5 @@
 """Reports on jobs in JSON: unknown values are left out, never null."""
 
-from __future__ import annotations
-
 from flamenco_p2p.farm.job_reports import (
     Code,
     Reason,

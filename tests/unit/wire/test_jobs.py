@@ -1,7 +1,5 @@
 """Jobs in JSON: requests and answers."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -1,7 +1,5 @@
 """Parsing of request bodies and writing of answers, for all records."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

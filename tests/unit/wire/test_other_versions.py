@@ -1,7 +1,5 @@
 """Answers of older and newer nodes, and of Flamenco's manager, are read as records."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec import UNSET, DecodeError, json
 

@@ -1,7 +1,5 @@
 """Sleep schedules in JSON: requests and answers."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

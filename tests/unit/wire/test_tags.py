@@ -1,7 +1,5 @@
 """Worker tags in JSON: requests and answers."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec import UNSET, json
 

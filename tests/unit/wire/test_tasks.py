@@ -1,7 +1,5 @@
 """Tasks in JSON: requests and answers."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

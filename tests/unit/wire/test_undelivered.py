@@ -1,7 +1,5 @@
 """People are told why results are not where they belong."""
 
-from __future__ import annotations
-
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.wire.files.transferred_files import JobFiles
 

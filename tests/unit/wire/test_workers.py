@@ -1,7 +1,5 @@
 """Workers in JSON: requests and answers."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec import json
 from msgspec.structs import replace

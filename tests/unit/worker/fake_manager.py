@@ -1,7 +1,5 @@
 """A small HTTP server with the routes for workers, whose answers a test chooses."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

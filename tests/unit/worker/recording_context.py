@@ -1,7 +1,5 @@
 """A `CommandContext` that records what a command does."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A worker with real programs gives way to the person at its machine."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import sys

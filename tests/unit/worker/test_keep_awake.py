@@ -1,7 +1,5 @@
 """The machine stays awake while tasks run, and no longer."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from pathlib import Path

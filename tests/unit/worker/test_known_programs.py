@@ -1,7 +1,5 @@
 """The worker asks a program what it can do only once, until its file changes."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

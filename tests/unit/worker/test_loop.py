@@ -1,7 +1,5 @@
 """A whole worker with real sockets, files and processes, against a fake manager."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """An open Blender is closed when it grows, or when the machine has little memory left."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

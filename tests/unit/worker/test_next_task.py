@@ -1,7 +1,5 @@
 """A worker begins its next task while the results of the present one are being saved."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Linux ends the programs of tasks before the node when memory runs out."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

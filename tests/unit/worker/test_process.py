@@ -1,7 +1,5 @@
 """Programs run in a process group of their own and leave nothing behind."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

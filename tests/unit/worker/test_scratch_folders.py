@@ -1,7 +1,5 @@
 """Programs leave no temporary files behind, even if they or their worker are killed."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

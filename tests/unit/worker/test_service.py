@@ -1,7 +1,5 @@
 """The worker as a part of its node, and its effects on the node when it ends."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The worker's decisions: events in, instructions out."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.client.answers import AssignedTask, NothingToDo, StateWanted

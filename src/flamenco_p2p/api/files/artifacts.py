@@ -3,8 +3,6 @@
 A log consists of parts if several managers wrote it. The parts are served as one file.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Iterator, Mapping, Sequence

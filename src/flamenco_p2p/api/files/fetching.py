@@ -1,7 +1,5 @@
 """Handlers that save a job's results in a folder of this machine, for its user's browser."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from contextlib import suppress

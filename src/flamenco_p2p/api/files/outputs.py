@@ -3,8 +3,6 @@
 A node that lacks a file first fetches it from a node that has it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time
@@ -113,7 +111,7 @@ def _add_place(
     size: int | None
     try:
         size = (folder / name).stat().st_size
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         size = None
     except OSError:  # The file may be there, but locked or unreadable.
         size = output.size

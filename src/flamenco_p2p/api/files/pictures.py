@@ -4,8 +4,6 @@ The node that is asked fetches a copied file, or reads a shared one, and lets it
 what browsers cannot show. If it lacks the shared folder or Blender, it asks other nodes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import re
@@ -134,7 +132,7 @@ async def _send_shared(
     try:
         for at in range(start, stop, CHUNK_BYTES) if request.method != hdrs.METH_HEAD else ():
             await response.write(await drives.run(path.parent, read, at))
-    except (OSError, drives.NotAnswering):
+    except OSError, drives.NotAnswering:
         disconnect(request)
     return response
 

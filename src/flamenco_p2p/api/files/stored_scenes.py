@@ -1,7 +1,5 @@
 """Find the .blend of a job among the files that the farm has stored."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

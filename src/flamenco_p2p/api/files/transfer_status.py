@@ -1,7 +1,5 @@
 """Handlers for the status of job files: which machines have them, and what this node stores."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

@@ -3,8 +3,6 @@
 Lists and files are processed while they arrive.
 """
 
-from __future__ import annotations
-
 import asyncio
 import binascii
 from collections import deque
@@ -132,7 +130,7 @@ def _check_headers(request: web.Request) -> None:
         raise Refused(f"{CAN_DEFER} is neither true nor false.", remedy="Send `true` or `false`.")
     try:
         str(make_header(decode_header(request.headers.get(FILE_NAME, ""))))
-    except (LookupError, UnicodeError, MessageError, binascii.Error):
+    except LookupError, UnicodeError, MessageError, binascii.Error:
         raise Refused(
             f"{FILE_NAME} cannot be read.", remedy="Encode it in UTF-8, as in RFC 2047."
         ) from None

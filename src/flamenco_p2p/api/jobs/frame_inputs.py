@@ -3,8 +3,6 @@
 They run Blender on this machine's files, so the caller needs the node's token, as for a submission.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 

@@ -1,7 +1,5 @@
 """Handlers for jobs: job types, submission, lists, control and deletion."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """Handlers for reports on jobs: details, waiting reasons, attempts, errors and the timeline."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial

@@ -4,8 +4,6 @@ They read the artist's disk, so they are never forwarded. A caller needs the nod
 files. The page has no token, so it can only repeat a submission of this machine's user.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator, Sequence

@@ -4,8 +4,6 @@ They read the artist's disk. Therefore only this machine's user may call them, a
 never forwarded.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from aiohttp import web

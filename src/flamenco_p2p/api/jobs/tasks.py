@@ -1,7 +1,5 @@
 """Handlers for tasks: lists, details and control."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator, Sequence
 
 from aiohttp import web

@@ -3,8 +3,6 @@
 They use the artist's folders, so they are never forwarded, and only that machine's user may ask.
 """
 
-from __future__ import annotations
-
 import math
 from pathlib import Path, PurePosixPath
 

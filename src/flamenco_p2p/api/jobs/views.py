@@ -4,8 +4,6 @@ The node that gets the request answers it, since only the node with the output f
 cannot deliver. That node asks the manager why a job waits, by a route that older managers have too.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress

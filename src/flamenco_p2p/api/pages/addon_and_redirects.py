@@ -4,8 +4,6 @@ By serving `index.json`, this node is a Blender extension repository. Blender 4.
 the add-on from it, and find updates.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from pathlib import Path

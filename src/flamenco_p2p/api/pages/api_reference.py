@@ -4,8 +4,6 @@ It is at the address of Flamenco's Swagger UI. Swagger UI itself is megabytes of
 packages are too old for OpenAPI 3.1.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 from collections.abc import Iterator

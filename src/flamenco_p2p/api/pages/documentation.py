@@ -3,8 +3,6 @@
 Each document has a page, and its Markdown source at the same address with `.md`.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from html import escape

@@ -1,7 +1,5 @@
 """Read the manual and the program's other documents, as HTML and in sections."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 import tomllib

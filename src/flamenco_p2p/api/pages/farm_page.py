@@ -4,8 +4,6 @@ The files are kept in memory. Their address contains a version that changes when
 changes, so browsers can cache them for ever.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import mimetypes

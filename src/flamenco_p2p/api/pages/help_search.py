@@ -7,8 +7,6 @@ Rare words count more, and synonyms share one rarity. So "PC" counts as little a
 although the manual hardly uses "PC".
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections import Counter

@@ -3,8 +3,6 @@
 The synonyms and the common words are in `docs/index/words.toml`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from functools import cache

@@ -1,7 +1,5 @@
 """Write the page `/get`, which tells a visitor how to add their machine to the farm."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Mapping

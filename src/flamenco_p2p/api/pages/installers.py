@@ -4,8 +4,6 @@ Each node offers the copies of the program that any member has, both alone and i
 also offers the installers from which the members were installed, and itself as a Python package.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 import tempfile
@@ -184,7 +182,7 @@ async def _pass_on(request: web.Request, url: str) -> web.StreamResponse:
             for key in (hdrs.CONTENT_TYPE, hdrs.CONTENT_LENGTH, hdrs.CONTENT_DISPOSITION):
                 response.headers.extend((key, one) for one in answer.headers.getall(key, ()))
             await send_chunks(request, response, answer.content.iter_any(), COMMAND_TIMEOUT_S)
-    except (aiohttp.ClientError, OSError):
+    except aiohttp.ClientError, OSError:
         if not response.prepared:
             problem = "The machine that has this file does not answer."
             raise TemporarilyUnavailable(problem, remedy="Try again.") from None

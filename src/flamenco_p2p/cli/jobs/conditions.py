@@ -1,7 +1,5 @@
 """`conditions` and `continue-anyway`: what a job waits for, and how many machines it may use."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 from typing import Final

@@ -1,7 +1,5 @@
 """Commands that change jobs."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """`done-by`: whether a job meets its deadline, and the choice of fewer samples."""
 
-from __future__ import annotations
-
 import asyncio
 import select
 import sys

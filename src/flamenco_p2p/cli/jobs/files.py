@@ -1,7 +1,5 @@
 """`files` and `fetch`: show where the files of jobs are, and download results to a folder."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import aclosing
 from http import HTTPStatus

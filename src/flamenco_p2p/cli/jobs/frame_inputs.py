@@ -1,7 +1,5 @@
 """`why --frame`: prints why a frame was rendered again, or all that goes into its key."""
 
-from __future__ import annotations
-
 from typing import TypeVar
 
 import click

@@ -1,7 +1,5 @@
 """`jobs`, `tasks` and `job-types`: list them, or show the details of one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A job's progress, shown as a bar of frames on a terminal, and in lines elsewhere."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Commands that show what happens in the farm, and what goes wrong with jobs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """`flamenco-p2p log`: shows the log of a task, or finds the tasks whose logs contain a text."""
 
-from __future__ import annotations
-
 import asyncio
 import codecs
 import re

@@ -1,7 +1,5 @@
 """`revert` and `save-scene`: get the results or the scene of an earlier version back."""
 
-from __future__ import annotations
-
 import click
 
 from flamenco_p2p import routes

@@ -1,7 +1,5 @@
 """Shows a job's progress and its failures until it ends, through restarts of the node."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`autostart`: start this machine's node when its user logs in, or with the machine."""
 
-from __future__ import annotations
-
 import os
 import sys
 from typing import Final

@@ -1,7 +1,5 @@
 """`stop`, `leave` and `uninstall`: stop this machine's node, leave the farm, delete the program."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

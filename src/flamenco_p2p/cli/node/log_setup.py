@@ -3,8 +3,6 @@
 A separate thread writes the log, so that a slow disk does not delay the node.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import queue

@@ -3,8 +3,6 @@
 People may have put their own files there, such as scenes, job types or delivered frames.
 """
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 

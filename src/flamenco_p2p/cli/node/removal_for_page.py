@@ -3,8 +3,6 @@
 The node's own process does this: a service manager would end any other one together with it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from typing import Final

@@ -1,7 +1,5 @@
 """Runs this machine's node until it is told to stop: its settings, log, signals and restarts."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import socket

@@ -1,7 +1,5 @@
 """Root's commands for the service: install it, and pass all others on to its user."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

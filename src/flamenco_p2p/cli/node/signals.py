@@ -1,7 +1,5 @@
 """How a node's process is asked to end: by signals, a closed terminal, or the end of its input."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """`start`: start this machine's node apart from the terminal, as the line from `/get` does."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 import time

@@ -1,7 +1,5 @@
 """Get this node into a locked farm, by asking until a person admits it, or with a code."""
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 import logging
@@ -112,7 +110,7 @@ class Applicant:
             self._locked_nodes[at] = self._locked_nodes.pop(at)
             try:
                 await self._ask(at)
-            except (aiohttp.ClientError, OSError):
+            except aiohttp.ClientError, OSError:
                 self._locked_nodes.pop(at, None)
             else:
                 await asyncio.sleep(ASK_EVERY_S)
@@ -207,7 +205,7 @@ class Applicant:
         for at in await self._candidates(named):
             try:
                 answer = await self._send_code(at, code, link)
-            except (aiohttp.ClientError, OSError):
+            except aiohttp.ClientError, OSError:
                 self._locked_nodes.pop(at, None)  # The machine is off, or has another address now.
                 continue
             if answer.invitation is not None:

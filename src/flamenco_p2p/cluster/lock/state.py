@@ -4,8 +4,6 @@ Both facts are in the farm's tables. A file has them, too, for a node that is ju
 that a node whose tables are lost or behind is never open for a moment.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable, Iterable

@@ -4,8 +4,6 @@ The book lets nodes find each other where the network blocks multicast and broad
 the nodes' network cards, by which their machines can be woken.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import ipaddress
@@ -222,6 +220,6 @@ async def resolve(address: Address) -> list[Address]:
     try:
         async with asyncio.timeout(RESOLVE_S):
             results = await asyncio.get_running_loop().getaddrinfo(address.host, address.port)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return []
     return list(dict.fromkeys(Address(str(each[4][0]), address.port) for each in results))

@@ -4,8 +4,6 @@ Each node sends a greeting, the dialling one first. Then it admits the peer with
 rejects it by closing the connection with a code and a reason.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import secrets

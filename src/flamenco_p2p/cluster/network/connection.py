@@ -3,8 +3,6 @@
 Nothing here sets TCP_NODELAY, because asyncio does that for its sockets.
 """
 
-from __future__ import annotations
-
 import asyncio
 import asyncio.trsock
 import socket
@@ -181,7 +179,7 @@ class Connection:
                 self.sent_s = clock.steady_s()
                 self._filled.clear()
                 await self._filled.wait()
-        except (ConnectionError, aiohttp.ClientError, RuntimeError):
+        except ConnectionError, aiohttp.ClientError, RuntimeError:
             self._ended.set()
 
     async def _receive(self, on_frame: Callable[[Connection, bytes], None]) -> None:
@@ -199,7 +197,7 @@ async def receive(websocket: WebSocket) -> bytes | CloseReason:
     while True:
         try:
             message = await websocket.receive()
-        except (ConnectionError, aiohttp.ClientError, RuntimeError):
+        except ConnectionError, aiohttp.ClientError, RuntimeError:
             return CloseReason()
         match message.type:
             case aiohttp.WSMsgType.BINARY:

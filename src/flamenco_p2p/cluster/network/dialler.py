@@ -4,8 +4,6 @@ An address is only a hint: any machine may get it at any time, including this ma
 that announces itself at an address is dialled there, whatever was found there before.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -3,8 +3,6 @@
 A discovered node may be off or belong to another farm; it is only a hint where to connect.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import ipaddress
@@ -301,7 +299,7 @@ class MdnsDiscovery(_Method):
             try:
                 resolved = await info.async_request(zeroconf, _RESOLVE_MS)
             # zeroconf was closed while the service name waited in the queue.
-            except (OSError, Error):
+            except OSError, Error:
                 continue
             instance, own = name.removesuffix(f".{SERVICE}"), self._announcement
             other = wire.from_txt_record(instance, info.port, info.properties) if resolved else None

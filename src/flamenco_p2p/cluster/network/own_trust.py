@@ -1,7 +1,5 @@
 """Store the networks that a node trusts by its own decision, apart from its farm's tables."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Iterable

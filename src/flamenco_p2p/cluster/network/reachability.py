@@ -1,7 +1,5 @@
 """Observe whether this node can dial a connected peer; if not, let the peer call back."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable
@@ -72,7 +70,7 @@ class Reachability:
         try:
             async with asyncio.timeout(ANSWER_S), ping as response:
                 return response.status == HTTPStatus.NO_CONTENT
-        except (aiohttp.ClientError, OSError):
+        except aiohttp.ClientError, OSError:
             return False
 
     async def _choose_way(self, connection: Connection, *, can_dial: bool) -> None:

@@ -5,8 +5,6 @@ the other node call back, or passes through a member that is connected with both
 between are TLS from end to end.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import secrets

@@ -1,7 +1,5 @@
 """The connections to other nodes: dial, accept and watch them, one for each node."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -1,7 +1,5 @@
 """Follow this machine's networks, and tell whether an address is reached by an untrusted one."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -4,8 +4,6 @@ Whatever fills a disk, people must still be able to stop and delete jobs. So a f
 space, and gives way to the farm's tables when they need it.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import suppress

@@ -10,8 +10,6 @@ rebuilt, if a snapshot, the log or another node has their content. This is done 
 such row, because the program may be at fault.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import sqlite3

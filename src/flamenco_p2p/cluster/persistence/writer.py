@@ -8,8 +8,6 @@ skipped. Damaged tables are rebuilt from a snapshot and the log, while proposals
 fault ends the thread: after a failed fsync it never tries the same file again.
 """
 
-from __future__ import annotations
-
 import logging
 import sqlite3
 import tempfile

@@ -7,8 +7,6 @@ without announcing a hash. Otherwise the farm agrees on the hash, and every memb
 member with wrong rows replaces them by the manager's, while it keeps working.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter

@@ -1,7 +1,5 @@
 """What waits for the consensus core or the disk: proposals, messages, and readers of the tables."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence

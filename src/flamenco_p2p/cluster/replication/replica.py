@@ -1,7 +1,5 @@
 """Passes events to the consensus core, and carries out the effects on disk and network."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

@@ -1,7 +1,5 @@
 """`flamenco-p2p hooks`: lists, adds and deletes the commands and addresses that get events."""
 
-from __future__ import annotations
-
 from typing import Unpack
 
 import click

@@ -1,7 +1,5 @@
 """Handlers that store hooks and their progress. `service` runs them."""
 
-from __future__ import annotations
-
 import sqlite3
 from functools import partial
 from typing import Final

@@ -4,8 +4,6 @@ Before an event is sent, the farm stores that it is. So whichever node goes on a
 at most this event again, and says so. An event that fails holds up only its own job.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import logging

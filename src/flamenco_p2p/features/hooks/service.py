@@ -1,7 +1,5 @@
 """Runs the hooks of this machine, and those of the manager while this node is the manager."""
 
-from __future__ import annotations
-
 import asyncio
 from importlib import import_module
 

@@ -1,7 +1,5 @@
 """`import` and `export`: move a farm from and to the folder of Flamenco's manager."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections import Counter

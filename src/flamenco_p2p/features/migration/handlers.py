@@ -1,7 +1,5 @@
 """Handlers for `import` and `export`."""
 
-from __future__ import annotations
-
 from aiohttp import web
 
 from flamenco_p2p.api.queries import parse_number

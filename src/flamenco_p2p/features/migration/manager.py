@@ -1,7 +1,5 @@
 """Store the jobs that are imported from Flamenco's manager; see README.md."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass

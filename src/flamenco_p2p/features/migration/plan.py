@@ -1,7 +1,5 @@
 """Reads the folder of Flamenco's manager, and compares it with the farm to plan an import."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -4,8 +4,6 @@ A damaged row raises `ValueError`, whose text is the end of a sentence about the
 of Flamenco lack some columns.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -210,7 +208,7 @@ def text(row: Row, column: str) -> str:
 def _json(row: Row, column: str) -> Any:
     try:
         return msgspec.json.decode(text(row, column) if row.get(column) is not None else "null")
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         raise ValueError(f"the column {column} is not JSON") from None
 
 

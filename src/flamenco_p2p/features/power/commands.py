@@ -1,7 +1,5 @@
 """`when-done`: let machines sleep or shut down when the queue is done."""
 
-from __future__ import annotations
-
 import click
 import msgspec
 

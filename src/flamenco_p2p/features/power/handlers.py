@@ -1,7 +1,5 @@
 """Handlers for what machines do when the queue is done."""
 
-from __future__ import annotations
-
 from aiohttp import web
 
 from flamenco_p2p.api.request_context import Farm, read_id

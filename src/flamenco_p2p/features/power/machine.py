@@ -1,7 +1,5 @@
 """Ask this machine's system who needs it, warn its people, and let it sleep or shut down."""
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import logging

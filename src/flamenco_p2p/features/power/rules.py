@@ -1,7 +1,5 @@
 """Decide whether a machine may sleep or shut down. Reasons complete "it stays on for now: …"."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 

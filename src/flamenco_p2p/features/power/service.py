@@ -1,7 +1,5 @@
 """Let this machine sleep or shut down when the queue is done, and tell the farm of its plan."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math
@@ -108,7 +106,7 @@ class PowerService:
             self._enter(PowerState.ON)
             try:
                 await self._store(change)
-            except (FarmError, OSError):
+            except FarmError, OSError:
                 self._setting, self._once = before
                 raise
             if change.once:

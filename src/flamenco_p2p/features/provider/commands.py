@@ -1,7 +1,5 @@
 """`flamenco-p2p provider`: shows and sets the command or address that is asked for machines."""
 
-from __future__ import annotations
-
 import shlex
 from datetime import datetime
 from typing import Unpack

@@ -1,7 +1,5 @@
 """Handlers for machines on demand."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from aiohttp import web

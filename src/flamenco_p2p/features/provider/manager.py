@@ -4,8 +4,6 @@ Only one machine calls the provider, so the parts of a split farm cannot both do
 request only after the ledger with it is committed, so no later manager makes it again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import logging

@@ -5,8 +5,6 @@ its machines count as starting until they have joined or their time is over. Onl
 time.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Sends the manager's requests for machines to the provider, if this machine is to: each once."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

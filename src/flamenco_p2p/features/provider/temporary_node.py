@@ -3,8 +3,6 @@
 Somebody pays for the machine, so no state of the farm or the network keeps it waiting for ever.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Handlers that remove this machine's node, or keep it without the add-on."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 

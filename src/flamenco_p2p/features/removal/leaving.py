@@ -1,7 +1,5 @@
 """Lets a node leave its farm before it is deleted, unless results would be lost."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from flamenco_p2p import routes

@@ -1,7 +1,5 @@
 """Decides when a node that came with the add-on asks whether it stays."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Watches for the end of the add-on that this node came with, and takes its user's answer."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -1,7 +1,5 @@
 """`versions` and `update`: which version each machine has, and giving the newest one to all."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from typing import Final

@@ -1,7 +1,5 @@
 """What the parts of `software` use of their node."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

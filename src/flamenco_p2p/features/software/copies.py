@@ -1,7 +1,5 @@
 """Copy the Blender or FFmpeg that waiting jobs need, and this machine lacks, from a neighbour."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

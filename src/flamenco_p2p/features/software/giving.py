@@ -3,8 +3,6 @@
 A child process packs each one once for a version: that takes seconds, and all its files in memory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -1,7 +1,5 @@
 """Let the version that the node has got from another machine run in place of the installed one."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Handlers for the machines' versions and updates, and for nodes that copy programs."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

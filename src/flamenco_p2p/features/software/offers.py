@@ -4,8 +4,6 @@ A program's files are stored as blobs, with a listing. So they travel like the f
 checked by their digests, from all machines that have them, and only if they are missing.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable, Mapping

@@ -3,8 +3,6 @@
 They go into the update's own folder, so a rollback finds the former ones untouched.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import shutil

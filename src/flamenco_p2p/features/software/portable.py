@@ -1,7 +1,5 @@
 """Find the Blenders and the FFmpeg of this machine that would run on another one, too."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import hashlib

@@ -5,8 +5,6 @@ period before the second begins; each of the others only has to be back in the f
 back, the update stops.
 """
 
-from __future__ import annotations
-
 import datetime
 import re
 from collections.abc import Collection, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Run all that copies programs between this node and others as one service."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import cached_property
 from typing import TYPE_CHECKING

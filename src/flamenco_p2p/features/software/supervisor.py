@@ -4,8 +4,6 @@ The version that worked last does this, so nothing depends on the new one. It st
 ends: terminals and service managers know only this process.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -3,8 +3,6 @@
 `features/software/supervisor` starts the new version, and rolls back if it fails.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable

@@ -7,8 +7,6 @@ there is a working program whenever a machine is switched off. All functions blo
 Every later version reads and writes this file for the installed one: only add fields with defaults.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import os
@@ -203,7 +201,7 @@ def running_build() -> Build | None:
     try:
         with _READING:
             return None if was_replaced() else _first_build()
-    except (OSError, ModuleNotFoundError):  # the latter: the package was never installed
+    except OSError, ModuleNotFoundError:  # the latter: the package was never installed
         return None
 
 

@@ -5,8 +5,6 @@ thumbnails of `THUMBNAIL_SIZE` themselves. `make_thumbnail` serves Flamenco's wo
 that several machines render in parts ("ranges").
 """
 
-from __future__ import annotations
-
 import asyncio
 import io
 import logging

@@ -4,8 +4,6 @@ One thread does all the work, so that two downloads of the same bytes do not bot
 `task_logs` and `previews` write the files that this node makes itself while it is the manager.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import logging
@@ -69,7 +67,7 @@ class ArtifactFolder:
     def thumbnail_parts(self, job: JobId) -> list[StoredPart]:
         return sorted(self._parts_in(job, self.folder(job) / artifacts.THUMBNAILS))
 
-    def all_parts(self, job: JobId) -> Generator[StoredPart, None, None]:
+    def all_parts(self, job: JobId) -> Generator[StoredPart]:
         """Yield all log parts and pictures of a job that exist here. There may be a million."""
         folder = self.folder(job)
         pictures = folder / artifacts.PICTURES, folder / artifacts.THUMBNAILS

@@ -6,8 +6,6 @@ copies parts between nodes. A full or far too slow disk loses log lines, with on
 node's log, but never a task.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re

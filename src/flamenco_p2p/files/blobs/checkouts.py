@@ -9,8 +9,6 @@ symbolic links there are hard links or copies instead, which the record lists.
 Everything here blocks. Paths are strings, as a job may have 100,000 files.
 """
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import math
@@ -158,7 +156,7 @@ class Checkouts:
             if parent not in folders:
                 try:
                     os.makedirs(f"{root}/{parent}", exist_ok=True)
-                except (FileExistsError, NotADirectoryError):
+                except FileExistsError, NotADirectoryError:
                     raise _path_conflict(parent) from None
                 folders.add(parent)
             target = f"{'../' * path.count('/')}{stored_folder}/"
@@ -174,7 +172,7 @@ class Checkouts:
     def record(self, place: str) -> CheckoutRecord | None:
         try:
             record = _read_record(self._record_path(place))
-        except (FileNotFoundError, msgspec.DecodeError):
+        except FileNotFoundError, msgspec.DecodeError:
             return None
         return record if record.place == place else None
 

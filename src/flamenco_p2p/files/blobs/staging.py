@@ -8,8 +8,6 @@ is its integrity mark, which disappears when a program changes the file. A disk 
 fractions has no marks, so its files must be hashed more often. Marked files are read-only.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import os

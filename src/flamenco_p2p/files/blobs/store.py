@@ -10,8 +10,6 @@ A blob gets its name only when it is completely on the disk and its digest is ri
 Methods that are not `async` block. Paths are strings, as a job may have 100,000 files.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import logging
@@ -102,7 +100,7 @@ class BlobStore:
     def _stat(self, blob: Blob) -> os.stat_result | None:
         try:
             status = os.stat(self.path(blob))
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return None
         return status if stat.S_ISREG(status.st_mode) and status.st_size == blob.size else None
 
@@ -358,7 +356,7 @@ class _Upload:
                 self._staged = None
 
 
-async def _pieces(body: AsyncIterator[bytes], size: int) -> AsyncGenerator[bytearray, None]:
+async def _pieces(body: AsyncIterator[bytes], size: int) -> AsyncGenerator[bytearray]:
     """Yield an upload's body in pieces that are large enough for efficient writes.
 
     Raises `ContentMismatch` if the body is longer than `size`.

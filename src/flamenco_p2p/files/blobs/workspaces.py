@@ -10,8 +10,6 @@ Each attempt has a folder for its results, which survives a restart of this prog
 The node never runs anything in these folders. Everything here blocks; any thread may call.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat
@@ -346,7 +344,7 @@ class BlobLinker:
             return has_integrity_mark(status) or (
                 not self._keeps_integrity_marks and sha256_of(path) == blob.sha
             )
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return False
 
 

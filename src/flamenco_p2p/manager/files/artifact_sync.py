@@ -5,8 +5,6 @@ other members have. These files, called *parts*, only grow. So the longer of two
 one, and nodes need no agreement.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -3,8 +3,6 @@
 The copies are made to check the frames that a job takes over from an earlier version of its shot.
 """
 
-from __future__ import annotations
-
 import logging
 from dataclasses import dataclass, field
 from pathlib import Path

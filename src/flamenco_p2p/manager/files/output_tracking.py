@@ -4,8 +4,6 @@ Results are lost when every node that has them has been gone for too long and so
 Delivered results are lost when the artist's node reports that it cannot get them back.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The manager's storage of job files: uploads, checkouts, and deleting what no job needs."""
 
-from __future__ import annotations
-
 import logging
 import math
 import threading

@@ -4,8 +4,6 @@ It runs on every node. The tables tell which results are not delivered. Only the
 that a download gets no bytes; the manager passes its reports on to all members.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple

@@ -4,8 +4,6 @@ Each request becomes decisions with all values fixed. It carries a request id, s
 effect only once when it is repeated after a lost answer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Collection, Iterable, Mapping

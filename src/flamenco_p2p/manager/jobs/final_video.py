@@ -1,7 +1,5 @@
 """Adds the task for a final video to a finished job, or runs it again."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass, field
 

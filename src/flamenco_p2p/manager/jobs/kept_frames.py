@@ -1,7 +1,5 @@
 """Lets a new job reuse ("keep") finished frames of an earlier version of its shot."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from dataclasses import dataclass

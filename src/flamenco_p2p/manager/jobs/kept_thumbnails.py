@@ -4,8 +4,6 @@ The manager may have lacked a thumbnail when the job was submitted, because work
 its task, or because the machines that store it were away.
 """
 
-from __future__ import annotations
-
 from collections.abc import Set
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ A merge keeps every finished task. But a frame may lack overrides that were set 
 a video may show frames that were replaced, and a job may have missed a request.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from dataclasses import dataclass, field

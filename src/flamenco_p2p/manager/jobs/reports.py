@@ -1,7 +1,5 @@
 """Answer questions about jobs on any node, and carry out the repairs that are offered."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Set
 from contextlib import suppress

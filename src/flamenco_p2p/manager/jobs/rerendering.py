@@ -6,8 +6,6 @@ script gets the settings that it left at the submission, with other frames. Chan
 them now are dropped, because a job's settings are fixed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ pass through as bytes, so the event loop's work depends on their number and not 
 tasks.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress

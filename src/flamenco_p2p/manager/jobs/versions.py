@@ -4,8 +4,6 @@ The numbers are stored (`store/apply/versions`). While the farm's tables are old
 `VERSION_NUMBERS`, they are counted in the order of submission, as older members do.
 """
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_left
 from collections import Counter, deque

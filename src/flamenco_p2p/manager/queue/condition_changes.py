@@ -1,7 +1,5 @@
 """Checks and changes the conditions of jobs: what they wait for, and their limits."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 

@@ -4,8 +4,6 @@ It measures this with *probes*: test frames with fewer samples that it adds to t
 waits for an answer to the offer. It renders as submitted, and begins anew if people accept.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress

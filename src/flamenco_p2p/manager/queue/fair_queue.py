@@ -5,8 +5,6 @@ start, after the parts of a split farm have merged, and when the agreed shares c
 follows the running tasks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Iterator
 
 from flamenco_p2p import clock

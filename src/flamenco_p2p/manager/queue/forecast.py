@@ -1,7 +1,5 @@
 """Collects what `rules/queue/forecast` needs, from this node's copy of the farm's data."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Mapping, Sequence

@@ -5,8 +5,6 @@ come first, by the task's dependencies. Frames that are rendered again after the
 pause the job.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from flamenco_p2p.common.notices import Notice, causes, said

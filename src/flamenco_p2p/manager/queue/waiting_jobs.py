@@ -1,7 +1,5 @@
 """Knows on every node which jobs wait for others or for a time; see `rules/queue/waiting`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from datetime import datetime, tzinfo
 from functools import lru_cache

@@ -19,8 +19,6 @@ The farm's data knows only the first task of a confirmed claim: its *lease*. Eve
 leases by events, in `live_state`. All the rest exists only in the manager's memory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence

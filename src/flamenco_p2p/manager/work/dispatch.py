@@ -1,7 +1,5 @@
 """Answers workers that ask for a task, report on a task, or ask whether to go on with it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
@@ -376,7 +374,7 @@ class Dispatch(ManagerPart):
                 at_once=len(self._claims.leases_of(worker.id)) + len(ahead) + 1, again=chosen.again,
             )  # fmt: skip
             assignment = (await self._proposer.propose(decision)).assignment
-        except (Conflict, Unknown):
+        except Conflict, Unknown:
             self._claims.withdraw(claim, put_back=False)
             if await self._ready_tasks.reject(chosen, worker.id) is RejectionReason.WORKER:
                 raise _WorkerRefused from None

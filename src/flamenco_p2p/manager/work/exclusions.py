@@ -1,7 +1,5 @@
 """Remembers which workers cannot have which tasks of a job, so that these are not chosen again."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Collection
 

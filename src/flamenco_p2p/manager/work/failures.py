@@ -1,7 +1,5 @@
 """Judges failed tasks, and carries out what follows for the task, its worker and its job."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from dataclasses import dataclass, field

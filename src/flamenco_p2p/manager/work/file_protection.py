@@ -3,8 +3,6 @@
 These are Flamenco's workers and older nodes. Tasks of other workers skip this protection.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from contextlib import suppress

@@ -5,8 +5,6 @@ right. So a new manager finds the same frames. While the farm's tables are older
 verdicts are not stored and are lost with the manager.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import OrderedDict, defaultdict
 from collections.abc import Iterable, Iterator
@@ -143,6 +141,6 @@ def _known_step(job: Job) -> int:
     try:
         has_gaps = settings.get("whole_shot_first") or settings.get("test_first") or job.spec.keeps
         frames = parse_frames(str(settings["frames"])) if has_gaps else []
-    except (KeyError, FarmError):
+    except KeyError, FarmError:
         return 0
     return min((after - before for before, after in pairwise(frames)), default=0)

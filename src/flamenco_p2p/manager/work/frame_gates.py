@@ -3,8 +3,6 @@
 The rule is in `rules/queue/waiting`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from flamenco_p2p.farm import events

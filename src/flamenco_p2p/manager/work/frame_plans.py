@@ -4,8 +4,6 @@ See `rules/plan`. Plans are only in memory. A new manager gives out frames in or
 reports.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass
 from functools import partial

@@ -4,8 +4,6 @@ See `rules/frames/holds`. The holds are only in memory. Workers report them agai
 knows fewer.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from msgspec import UNSET

@@ -4,8 +4,6 @@ The speeds are only in the manager's memory. A new manager gives each machine on
 them again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Keep a task from the workers that ask for it, for a short while, as a better one may ask soon."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from dataclasses import dataclass, field

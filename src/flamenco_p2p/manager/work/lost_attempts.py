@@ -3,8 +3,6 @@
 It collects the facts, and proposes what `rules/jobs/lost_attempts` decides.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass, field

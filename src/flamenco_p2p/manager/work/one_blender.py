@@ -1,7 +1,5 @@
 """Choose the Blender series and the kind of device from which all frames of a job come."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -99,7 +97,7 @@ class OneBlender(ManagerPart):
             return
         try:
             await self._proposer.propose(choice)
-        except (Conflict, Unknown):
+        except Conflict, Unknown:
             return  # The job has changed; the next request or check looks at it again.
         # Workers that declined the job did so with the former Blender.
         self._workers.files.forget_declines(job.id)

@@ -3,8 +3,6 @@
 That machine has all frames, and has encoded most of them already (`worker/video/ahead`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final

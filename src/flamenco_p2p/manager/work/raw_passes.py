@@ -4,8 +4,6 @@ Raw passes are a render engine's lossless result; see `rules/frames/raw_passes`.
 them follows from the results of earlier jobs, so a new manager finds the same machines.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ It chooses the job, and that job's `task_queue` chooses the task. The choice is 
 task is assigned.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 

@@ -6,8 +6,6 @@ files get second attempts, since each worker has its own folders for them. A new
 second attempts anew, but keeps their verdicts (`frame_checks`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter

@@ -1,7 +1,5 @@
 """The ready tasks of one job. It loads those that may start; `rules/plan` chooses among them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from functools import partial

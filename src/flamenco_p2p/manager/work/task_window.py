@@ -4,8 +4,6 @@ Events keep the loaded tasks up to date. So a job starts at once, and needs litt
 a million tasks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from flamenco_p2p.farm.ids import JobId

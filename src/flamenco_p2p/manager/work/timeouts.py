@@ -3,8 +3,6 @@
 This module also lists the running tasks, beginning with those that look stuck.
 """
 
-from __future__ import annotations
-
 import logging
 from dataclasses import dataclass
 

@@ -7,8 +7,6 @@ repeated failure is recognized by its request id, and a repeated log by `redeliv
 completion changes nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field

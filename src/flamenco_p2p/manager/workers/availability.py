@@ -4,8 +4,6 @@ That depends on their abilities, on whether people use their machines, on their 
 on their access to a job's files.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple

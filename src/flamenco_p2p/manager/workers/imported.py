@@ -1,7 +1,5 @@
 """Placeholders for the workers that were imported from Flamenco's manager."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Final
 

@@ -3,8 +3,6 @@
 A machine that comes back after all joins again as a new machine.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ The manager decides who is absent and tells the members, so that all nodes say t
 decides for itself while the manager is gone, or is too old to tell it.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Mapping, Set
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Workers register, sign on and off, or fall silent; people set their status, tags and schedule."""
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import logging

@@ -6,8 +6,6 @@ request was made and when the schedule was set (`requested_ms`, `sleep_set_ms`).
 neither repeats nor forgets a request.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable, Collection, Iterable

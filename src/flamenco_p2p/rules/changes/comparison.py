@@ -1,7 +1,5 @@
 """Find the frames whose pictures differ between two versions of a shot, and name the changes."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict

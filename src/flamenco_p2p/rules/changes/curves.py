@@ -1,7 +1,5 @@
 """Find the times at which two F-curves may have different values, without evaluating them."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The inventory of a .blend: the digests and F-curves that are kept to compare later versions."""
 
-from __future__ import annotations
-
 import re
 import struct
 from typing import Final

@@ -1,7 +1,5 @@
 """Tell what a network adapter is connected by: a cable, Wi-Fi, or the tunnel of a VPN."""
 
-from __future__ import annotations
-
 import re
 import struct
 from collections.abc import Mapping

@@ -4,8 +4,6 @@ A farm's name alone decides nothing, as every unconfigured farm has the same nam
 reports about its farm (its identity card) is not proved.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from enum import Enum
 from statistics import median, median_low

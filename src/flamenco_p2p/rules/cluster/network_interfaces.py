@@ -1,7 +1,5 @@
 """Choose the network interfaces that the farm uses, and list a node's URLs."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Iterable, Sequence

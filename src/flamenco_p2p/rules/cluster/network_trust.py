@@ -7,8 +7,6 @@ network is *ambiguous*: a café may look the same, so it is trusted only while a
 confirms it.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable, Sequence, Set
 from string import digits

@@ -4,8 +4,6 @@ The routers of default routes come first. The routers of routes to a single host
 VPN may replace the default route, and keep only the route to its server.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 import sys

@@ -8,8 +8,6 @@ part, and repeatedly. Each decision must move every group upwards in its order: 
 older row would undo the decision. Only the decision that resumes an attempt takes that risk.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

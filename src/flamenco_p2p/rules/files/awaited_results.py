@@ -4,8 +4,6 @@ A scene may read files that another job has yet to deliver. The checkout then li
 `LIST_PLACE`, and each machine adds them before a task starts.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -102,7 +100,7 @@ def read_list(content: bytes) -> list[AwaitedFiles]:
         listed = msgspec.json.decode(content, type=list[AwaitedFiles])
         for one in listed:
             re.compile(one.names)
-    except (msgspec.DecodeError, UnicodeError, re.error):
+    except msgspec.DecodeError, UnicodeError, re.error:
         raise Refused(
             f"The job's file “{LIST_PLACE}” is damaged.", remedy="Submit the job again."
         ) from None

@@ -3,8 +3,6 @@
 The version decides which workers can open a job's file: an older Blender refuses it or crashes.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final, Literal
 

@@ -8,8 +8,6 @@ Names that are invalid or ambiguous on some platform are changed. All files of a
 renamed alike, and so are a .blend and the folder with its caches.
 """
 
-from __future__ import annotations
-
 import hashlib
 import posixpath
 import re

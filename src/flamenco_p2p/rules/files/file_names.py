@@ -8,8 +8,6 @@ A .blend does not find a file that a worker has renamed. So `checkout_layout` ma
 before a job is submitted, and workers only need to rename the files of other clients.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import unicodedata

@@ -3,8 +3,6 @@
 The web page, the add-on's panel and the terminal all show this answer, and add nothing to it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from enum import Enum, auto
 from typing import Final, NamedTuple

@@ -3,8 +3,6 @@
 Databases on network drives get damaged sooner or later, as locks and syncs are not reliable there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -5,8 +5,6 @@ then tell whether the file was not copied, or is missing on the artist's machine
 artist's paths are absolute, with forward slashes.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from fnmatch import fnmatchcase

@@ -4,8 +4,6 @@ There is no coordinator. For each content, all nodes rank the online nodes in th
 the first node takes a replica. If nodes disagree about who is online, there may be an extra copy.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple

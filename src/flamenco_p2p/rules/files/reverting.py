@@ -1,7 +1,5 @@
 """Decide what happens to each file in an output folder when the artist goes back to a version."""
 
-from __future__ import annotations
-
 from collections.abc import Set
 from enum import Enum, auto
 from typing import Final, NamedTuple

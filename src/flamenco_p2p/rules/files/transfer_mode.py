@@ -5,8 +5,6 @@ files are copied to each machine, and its settings have `{checkout}/…` for inp
 `{outputs}/…` for results.
 """
 
-from __future__ import annotations
-
 import ntpath
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """Decide on which adapters a firewall matters, and whether it is why this machine is alone."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ Only common conditions are understood. Any other rule that might accept the conn
 answer open, so that a firewall is not blamed by mistake.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Judge macOS' firewall by what its tool `socketfilterfw` prints."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The commands that open a firewall for the farm, and the advice that goes with them."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from typing import Final

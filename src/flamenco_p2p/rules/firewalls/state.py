@@ -1,7 +1,5 @@
 """What is known about an active firewall, on any system."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Literal
 

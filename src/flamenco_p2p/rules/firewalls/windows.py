@@ -1,7 +1,5 @@
 """Judge Windows' firewall by its registry values, since the output of netsh is localised."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from typing import Final

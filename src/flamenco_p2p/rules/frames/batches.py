@@ -4,8 +4,6 @@ The overhead of a task, and of each call to Blender, is greater than a frame of 
 The frames of a batch stay tasks of their own, so job types and people notice nothing but the speed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ Options are read in order, as Blender does. Frames that only the blend file defi
 Suffixes of stereo views and the `{…}` templates of Blender 5 are not handled here.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, KeysView, Mapping, Sequence
 from functools import lru_cache
@@ -86,7 +84,7 @@ def _animation_frames(options: Mapping[str, str]) -> Sequence[int]:
     try:
         start, end = int(options["start"]), int(options["end"])
         frames = range(start, end + 1, int(options.get("step", "1")))
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return ()
     return frames if len(frames) <= MAX_FRAMES else ()
 

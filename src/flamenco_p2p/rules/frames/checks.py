@@ -3,8 +3,6 @@
 `common/check/budget` limits their number. Holds are checked by the same rule inside Blender.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence, Set
 from itertools import groupby, pairwise
 from typing import Final, NamedTuple

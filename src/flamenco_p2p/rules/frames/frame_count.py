@@ -1,7 +1,5 @@
 """Decide how many frames each task adds to a job's progress."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Final, NamedTuple

@@ -5,8 +5,6 @@ from their own neighbours. So cuts, fades and quick motion are not doubtful: the
 resembles one side. A light that flashes for one frame only adds light.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from functools import lru_cache

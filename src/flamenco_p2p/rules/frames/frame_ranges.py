@@ -1,7 +1,5 @@
 """Read and write frame ranges such as "1-10, 20, 30-60x3", and say how to correct invalid ones."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Final

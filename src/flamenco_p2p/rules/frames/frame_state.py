@@ -3,8 +3,6 @@
 Lists, the page, downloads, videos and the checks of frames all read it from here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence, Set
 from enum import Enum, auto
 from operator import attrgetter

@@ -4,8 +4,6 @@ Only the Blender that has rendered a frame of a hold has its picture, so the oth
 should go to that Blender (`rules/plan`). Each Blender finds out for itself what it may copy.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterable, Sequence

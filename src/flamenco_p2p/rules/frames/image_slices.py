@@ -5,8 +5,6 @@ go, as a *range* of samples or rows. Each range has an overhead, so ranges are l
 left, and small at the end, when all machines should finish together.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final, NamedTuple

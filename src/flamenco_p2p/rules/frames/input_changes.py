@@ -1,7 +1,5 @@
 """Tell artists why a frame has changed, by comparing the scene's values in two versions."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

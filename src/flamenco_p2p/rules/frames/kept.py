@@ -1,7 +1,5 @@
 """Rules for kept frames, which a job takes from an earlier version: their paths and the notice."""
 
-from __future__ import annotations
-
 import hashlib
 import posixpath
 import re

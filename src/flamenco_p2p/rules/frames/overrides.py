@@ -6,8 +6,6 @@ consists of assignments only, so it is safe for any path and value, and works in
 This program's workers run it through `in_blender/overrides`, which enforces it in every frame.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Callable, Mapping, Sequence

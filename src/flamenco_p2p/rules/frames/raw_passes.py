@@ -6,8 +6,6 @@ machine that lacks the passes renders the frame. Likewise, a machine owns the ch
 that it has made, as another device would add its own noise.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from typing import Final, NamedTuple

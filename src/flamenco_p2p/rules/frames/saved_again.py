@@ -4,8 +4,6 @@ Files are compared with their states at submission, not by time, as a file serve
 wrong.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Final
 

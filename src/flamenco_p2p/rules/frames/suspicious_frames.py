@@ -1,7 +1,5 @@
 """Track which frames of a job look wrong, from their thumbnails and from second renders of them."""
 
-from __future__ import annotations
-
 import zlib
 from bisect import bisect_left, insort
 from collections import Counter

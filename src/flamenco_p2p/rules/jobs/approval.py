@@ -6,8 +6,6 @@ dependencies form no batches. While test frames are repeated, the later tasks ar
 a job that replaces no files.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Say which transfers a job waits for, and count only the results that have arrived."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace

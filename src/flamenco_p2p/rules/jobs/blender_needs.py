@@ -4,8 +4,6 @@ A job's needs of devices only grow, and of two choices of a Blender the later on
 needs from two parts of a split farm can be merged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 

@@ -10,8 +10,6 @@ such sign. No task counts as stalled in its first ten minutes, or before a few t
 finished.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
 from math import sqrt

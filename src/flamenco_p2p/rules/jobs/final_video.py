@@ -5,8 +5,6 @@ again, such as a re-rendered or added frame, also makes the final video again. I
 same in every job: two requests, even in two parts of a farm, add one task.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, NamedTuple
 

@@ -3,8 +3,6 @@
 A set has no record of its own: everything follows from its jobs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Say how far jobs are, in the same words on the page, in the terminal and in Blender."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """Make the view of a job from facts: its progress, its notices, and the one next action."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from typing import Any, Final
 

@@ -3,8 +3,6 @@
 `manager/README.md` has a diagram of an attempt's life.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final, NamedTuple
 

@@ -11,8 +11,6 @@ Versions of Blender make slightly different pictures of the same file, so mixed 
                                                         another one renders what is left
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from msgspec import UNSET, structs

@@ -1,7 +1,5 @@
 """Find the files in a shared folder that a task overwrites, and the node that protects them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple

@@ -1,7 +1,5 @@
 """Say how far a job is, and whether it renders its test frames."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from msgspec import json

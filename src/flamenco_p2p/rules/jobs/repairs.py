@@ -5,8 +5,6 @@ A waiting job has a repair if no machine can render it as it is, but an online m
 the change.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from typing import Final, NamedTuple

@@ -9,8 +9,6 @@ Added tasks are numbered as in the script, starting at a random number. A repeat
 same random number, so it finds the tasks that it has added before.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from graphlib import TopologicalSorter

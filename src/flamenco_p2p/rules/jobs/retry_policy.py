@@ -11,8 +11,6 @@ A failed task goes to other workers first, and to the same workers again only if
 others.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from typing import Final

@@ -4,8 +4,6 @@
 those that the job type's script added earlier.
 """
 
-from __future__ import annotations
-
 import hashlib
 from functools import lru_cache
 from typing import Final

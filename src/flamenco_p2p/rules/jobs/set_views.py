@@ -1,7 +1,5 @@
 """Make the view of a set from the facts of its jobs."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from typing import Final

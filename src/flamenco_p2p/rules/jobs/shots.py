@@ -1,7 +1,5 @@
 """Decide which shot a job is a version of, also after Blender's *Save Incremental*."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import lru_cache
 from typing import NamedTuple

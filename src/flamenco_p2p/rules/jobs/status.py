@@ -22,8 +22,6 @@ Requeueing begins a new epoch, and so gives the job another chance. `cancel-requ
 `requeueing` are requests, not states: one decision carries out each of them.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable
 from enum import Enum, auto

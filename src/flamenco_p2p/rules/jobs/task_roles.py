@@ -4,8 +4,6 @@ That concerns the job types of Flamenco and of studios, and all tasks below the 
 Nothing else parses a task's name. Members store the result, so changing it needs a new level.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 from typing import Final

@@ -1,7 +1,5 @@
 """The facts about a job, its tasks and the farm from which a wait is explained."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 

@@ -5,8 +5,6 @@ If every worker has a permanent obstacle (see `worker_eligibility`), the reason 
 the most suitable worker. Otherwise somebody only has to wait, or to wake a worker.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -9,8 +9,6 @@ and says what to render, `worker/commands` adds device, add-ons and scripts and 
 rights, and `worker/blender` splits the line for a Blender that stays open.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ An obstacle is either permanent (task type, tag, Blender, blocklist, an earlier 
 temporary (asleep, busy).
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from msgspec import UNSET

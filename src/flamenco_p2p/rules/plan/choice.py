@@ -1,7 +1,5 @@
 """Choose the next task of one job for one Blender."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Such a Blender is *cold* until it has shown a frame. Its start cannot be foresee
 compile shaders. So it gets only one task, and loses that if a warm Blender has nothing left to do.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from flamenco_p2p.rules.plan.pace import NOTICEABLE_S

@@ -4,8 +4,6 @@ The plan tells a Blender how many frames it can expect. Only the Blender knows w
 scene is safe, and what preparing the scene costs (`in_blender/kept_scene`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from flamenco_p2p.common.notices import Notice

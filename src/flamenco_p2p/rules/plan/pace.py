@@ -3,8 +3,6 @@
 A Blender *jumps* when it leaves out frames, or goes back to an earlier frame.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.completion import TaskTimes

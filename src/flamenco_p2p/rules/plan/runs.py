@@ -5,8 +5,6 @@ A task costs less if that Blender can copy its picture, has its raw passes, or h
 frame before it. The plan treats these cases alike.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field

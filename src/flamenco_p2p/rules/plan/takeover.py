@@ -5,8 +5,6 @@ helpers are planned together. If each helper only took half of some run, the hel
 to jump to other frames again.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Sequence
 from typing import Final, NamedTuple

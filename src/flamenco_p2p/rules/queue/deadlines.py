@@ -3,8 +3,6 @@
 A *probe* is a test frame with fewer samples.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence, Set

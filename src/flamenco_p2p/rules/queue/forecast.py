@@ -8,8 +8,6 @@ The simulation follows `order` with continuous rates, as if machines could be di
 goes from one change to the next, so it takes as long for a million frames as for a hundred.
 """
 
-from __future__ import annotations
-
 from bisect import insort
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -5,8 +5,6 @@ standing (see `shares`), and the jobs of each account by their age. A machine ou
 first gets an account's jobs with the longest tasks, because its slow transfers matter least there.
 """
 
-from __future__ import annotations
-
 from bisect import insort
 from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping

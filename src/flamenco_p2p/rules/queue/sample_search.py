@@ -5,8 +5,6 @@ and its samples. The factor for samples follows no formula, because of preparati
 adaptive sampling. So a sample count is offered only after test frames were rendered with it.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Sequence

@@ -9,8 +9,6 @@ standing at which accounts get machines now. Urgent jobs do not raise the level,
 paid back in full.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final, NamedTuple

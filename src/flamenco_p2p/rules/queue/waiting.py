@@ -4,8 +4,6 @@ Waiting is not stored: it follows from the job's conditions and the status of th
 job waits again if a job that it depends on is requeued.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime

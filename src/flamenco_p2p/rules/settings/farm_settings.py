@@ -6,8 +6,6 @@ own, `variables.NAME`, so that two people can change two variables without overw
 change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final, TypeVar
 
@@ -224,7 +222,7 @@ def parse_settings(values: Mapping[str, str | None]) -> FarmSettings:
             else:
                 setting = setting_of(key)
                 known[setting.field] = to_internal_value(setting, validate_value(setting, value))
-        except (msgspec.DecodeError, UnicodeError, Refused):
+        except msgspec.DecodeError, UnicodeError, Refused:
             continue
     return FarmSettings(**known, variables=tuple(variables.values()))
 

@@ -4,8 +4,6 @@ No such file exists on disk: Flamenco's API reads and writes its content as JSON
 includes settings of a single machine, but these cannot be changed through it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Any, Final
 

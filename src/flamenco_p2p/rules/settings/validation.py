@@ -1,7 +1,5 @@
 """Check the values of settings, and say what is wrong with them."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Callable, Mapping

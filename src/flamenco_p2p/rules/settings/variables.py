@@ -9,8 +9,6 @@ exact platform has priority. Of two variables with the same name the later one i
 farm's variables override `DEFAULT_VARIABLES`, and nothing overrides `{jobs}`, which comes last.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, Literal, NamedTuple

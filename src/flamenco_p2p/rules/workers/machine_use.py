@@ -4,8 +4,6 @@ A machine that nobody uses renders for everybody; a machine in use only renders 
 jobs. A sleep schedule comes first: a worker that sleeps asks for no tasks.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection
 from enum import StrEnum

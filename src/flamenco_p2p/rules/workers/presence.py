@@ -4,8 +4,6 @@ A stored status is only what a worker said last. An observed `Absence` overrides
 both override what people do at the machine.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from enum import Enum

@@ -7,8 +7,6 @@ change; of a time that occurs twice in autumn, the first one is used. If one per
 next one begins, that is a boundary, too: what people requested stays in effect until then.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from collections.abc import Set as AbstractSet
@@ -189,7 +187,7 @@ def find_zone(name: str) -> tzinfo:
 
     try:
         return ZoneInfo(name)
-    except (ZoneInfoNotFoundError, ValueError, OSError):
+    except ZoneInfoNotFoundError, ValueError, OSError:
         raise Refused(
             f"There is no time zone “{name}”.", remedy="Enter a name such as “Europe/Amsterdam”."
         ) from None

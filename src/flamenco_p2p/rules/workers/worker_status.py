@@ -11,8 +11,6 @@ is back            awake when it asks for a task, asleep when it asks for its st
 people request S   unchanged  S; the worker is only told if it has another status
 """
 
-from __future__ import annotations
-
 from flamenco_p2p.farm.statuses import WorkerStatus as W
 from flamenco_p2p.farm.workers import StatusRequest
 

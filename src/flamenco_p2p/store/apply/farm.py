@@ -1,7 +1,5 @@
 """How decisions about the farm, its nodes, workers and tags change the tables."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 

@@ -5,8 +5,6 @@ frames rendered from a kept scene. The decision that reveals a wrong picture als
 no job is ever completed with one.
 """
 
-from __future__ import annotations
-
 from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.holds import HoldFinding

@@ -1,7 +1,5 @@
 """How decisions about jobs change the tables."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

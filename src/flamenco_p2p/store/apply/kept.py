@@ -4,8 +4,6 @@ The attempt of a kept frame has no worker, and takes no time. If a check finds a
 `disproved` names the tasks that must be rendered after all.
 """
 
-from __future__ import annotations
-
 from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.common.notices.remarks import FAILED_CHECKS
 from flamenco_p2p.farm import job_decisions as jd

@@ -6,8 +6,6 @@ depends on the payload and not on the size of its jobs, except when many tasks d
 task.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Applies requests that change a job's state indirectly: to its whole set, or to render frames."""
 
-from __future__ import annotations
-
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.levels import LATEST_REQUESTS
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus

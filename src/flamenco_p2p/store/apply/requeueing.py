@@ -1,7 +1,5 @@
 """How requeueing tasks, or adding tasks to a job, changes the tables."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from flamenco_p2p.common.errors import Conflict

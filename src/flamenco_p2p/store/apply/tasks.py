@@ -3,8 +3,6 @@
 The manager may have chosen from an outdated view, so every node checks the choice again here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import compress
 

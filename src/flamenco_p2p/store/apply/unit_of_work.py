@@ -5,8 +5,6 @@ So queries see the same rows however a node groups decisions into transactions, 
 the same result.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from typing import Literal
 

@@ -4,8 +4,6 @@ The only job of a shot has no number until a second job follows. So it can still
 if the parts of a split farm merge, and a part with older tables need not migrate them for its row.
 """
 
-from __future__ import annotations
-
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.levels import VERSION_NUMBERS
 from flamenco_p2p.store import schema

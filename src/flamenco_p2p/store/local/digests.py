@@ -1,7 +1,5 @@
 """The digests of artists' files, so that unchanged files are not read again."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterable
 from pathlib import Path

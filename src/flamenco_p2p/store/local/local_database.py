@@ -1,7 +1,5 @@
 """A small database of this machine, which recovers from damage."""
 
-from __future__ import annotations
-
 import logging
 import sqlite3
 from collections.abc import Callable, Iterator

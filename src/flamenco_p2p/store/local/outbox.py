@@ -1,7 +1,5 @@
 """The reports that this machine's worker has yet to deliver."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import sqlite3

@@ -1,7 +1,5 @@
 """The output folders on this machine, and what this node has delivered there (`homes.db`)."""
 
-from __future__ import annotations
-
 import os
 import re
 import secrets
@@ -423,7 +421,7 @@ def _unseal(key: bytes, sealed: str) -> tuple[str, str] | None:
     """Decrypt the path and mount point in a folder's id; return None if the key does not fit."""
     try:
         text = SecretBox(key).decrypt(urlsafe_b64decode(sealed))
-    except (ValueError, CryptoError):
+    except ValueError, CryptoError:
         return None
     folder, _, disk = text.decode().partition("\0")
     return folder, disk

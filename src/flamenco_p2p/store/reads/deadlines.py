@@ -1,7 +1,5 @@
 """Reads how long the frames and probes of a job with a deadline took."""
 
-from __future__ import annotations
-
 import sqlite3
 
 from flamenco_p2p.farm.completion import TaskTimes

@@ -3,8 +3,6 @@
 Choosing tasks and checking leases need no query, because the manager has that data in memory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import threading

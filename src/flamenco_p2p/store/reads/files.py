@@ -1,7 +1,5 @@
 """Reads what tasks have made, which nodes have it, and what is not delivered yet."""
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 from collections import defaultdict

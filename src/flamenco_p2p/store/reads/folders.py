@@ -1,7 +1,5 @@
 """Reads which files the versions of a shot have put into their folder, copied or shared."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections import defaultdict
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Reads the `FrameState` of tasks."""
 
-from __future__ import annotations
-
 import hashlib
 import sqlite3
 from collections.abc import Iterator, Sequence

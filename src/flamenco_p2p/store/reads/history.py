@@ -3,8 +3,6 @@
 Each query is cheap even for a job of a hundred thousand tasks.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Finds the events for hooks in the farm's tables: in attempts, and in the journal."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections import defaultdict
 from collections.abc import Collection

@@ -1,7 +1,5 @@
 """Reads the farm's journal."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Collection, Iterator
 

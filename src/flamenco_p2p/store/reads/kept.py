@@ -1,7 +1,5 @@
 """Reads which frames a job has kept, and which ones a later version can keep from it."""
 
-from __future__ import annotations
-
 import sqlite3
 
 import msgspec

@@ -3,8 +3,6 @@
 A search finds a text anywhere, in upper or lower case.
 """
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from collections import defaultdict

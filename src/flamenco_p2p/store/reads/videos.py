@@ -1,7 +1,5 @@
 """Reads which videos a job has, and whether a shared folder still has its frames."""
 
-from __future__ import annotations
-
 import sqlite3
 
 from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK, JobId

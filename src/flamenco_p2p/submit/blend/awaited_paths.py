@@ -4,8 +4,6 @@ A job can wait frame by frame only if each of its frames reads just the file wit
 Any use of a sequence that is not recognized here is assumed to read other frames, too.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence

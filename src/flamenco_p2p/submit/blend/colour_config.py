@@ -1,7 +1,5 @@
 """Read an OpenColorIO configuration, and find the files of its lookup tables."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Read a scene's compositor from a .blend, as `in_blender/scene/compositor` does inside Blender."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from blender_asset_tracer.blendfile import BlendFileBlock

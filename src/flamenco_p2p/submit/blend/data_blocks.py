@@ -7,8 +7,6 @@ structure that contains it. Blender Asset Tracer follows only pointers that it k
 files with every new version of Blender.
 """
 
-from __future__ import annotations
-
 import sys
 from array import array
 from bisect import bisect

@@ -4,8 +4,6 @@
 .blend files. The search runs in a child process, as it reads most of each .blend in plain Python.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections import defaultdict
@@ -407,7 +405,7 @@ class DependencyTracer:
         self.on_path(path)
         try:
             status = os.stat(path)  # noqa: PTH116 -- for speed
-        except (OSError, ValueError):
+        except OSError, ValueError:
             self.searches.add(Search.of("file", *os.path.split(path)))
             return False
         if not os.path.isfile(path):  # noqa: PTH113

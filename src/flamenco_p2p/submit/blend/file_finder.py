@@ -1,7 +1,5 @@
 """Find the files that a path stands for, such as frames or tiles, and report the missing files."""
 
-from __future__ import annotations
-
 import os
 import re
 import unicodedata

@@ -4,8 +4,6 @@ The table `READERS` maps the structures that contain paths to functions that rea
 and fields go by their names in the file, which Blender never changes.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final

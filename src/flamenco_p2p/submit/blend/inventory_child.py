@@ -3,8 +3,6 @@
 It reads an `InventoryOrder` from stdin. Its results are files, so it may outlive its parent.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """What the child process for inventories is asked, and what it answers."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec import Struct

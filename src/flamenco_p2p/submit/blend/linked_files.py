@@ -4,8 +4,6 @@ Only text files can get other paths in their copies. A binary USD file has its p
 table, which is compressed.
 """
 
-from __future__ import annotations
-
 import mmap
 import os
 import re
@@ -99,7 +97,7 @@ def _crate_tokens(file: IO[bytes]) -> list[bytes]:
                 data = file.read(size)
                 compressed = tuple(version[:3]) >= (0, 4, 0)
                 return (_decompress(data[24:]) if compressed else data[16:]).split(b"\0")
-    except (struct.error, IndexError, ValueError, OverflowError):
+    except struct.error, IndexError, ValueError, OverflowError:
         pass
     return []
 

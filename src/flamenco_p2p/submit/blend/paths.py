@@ -3,8 +3,6 @@
 Returned paths have forward slashes.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator
@@ -102,6 +100,6 @@ def project_colours(root: str) -> str | None:
         import tomllib  # The import is late because few projects have settings.
 
         config = str(tomllib.loads(text).get("ocio_config")).replace("{project_root}", root)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None  # Blender ignores unreadable settings, too.
     return (is_absolute(config) and linked_path(config, root)) or ""

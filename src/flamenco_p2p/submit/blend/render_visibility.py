@@ -5,8 +5,6 @@ only decides which problems people see; all files are copied. When in doubt, a d
 visible.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Final

@@ -1,7 +1,5 @@
 """Scan a .blend for the files it needs, in a child process that is safe to kill: `scan_child`."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

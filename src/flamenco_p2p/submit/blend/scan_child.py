@@ -4,8 +4,6 @@ It reads a request from stdin and writes messages to stdout, one per line. The n
 submission is cancelled.
 """
 
-from __future__ import annotations
-
 import gc
 import logging
 import os

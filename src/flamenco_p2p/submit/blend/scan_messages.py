@@ -4,8 +4,6 @@ Each message is a line of JSON. Paths are bytes, as the system has them. Files a
 by one, and the rest of the `ScanResult` is the last message.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Literal

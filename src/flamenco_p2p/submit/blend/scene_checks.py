@@ -3,8 +3,6 @@
 Blender itself reports such problems only when it renders, as with `Cannot render, no camera`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from functools import reduce

@@ -3,8 +3,6 @@
 A wrong guess does no harm: workers observe what scripts really look for (`worker/blender/reads`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final

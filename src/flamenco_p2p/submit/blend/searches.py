@@ -1,7 +1,5 @@
 """Find out which files a scanned .blend would read now, without opening the .blend again."""
 
-from __future__ import annotations
-
 import glob
 import os
 import re

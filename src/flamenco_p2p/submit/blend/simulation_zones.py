@@ -4,8 +4,6 @@ Having a zone is not enough: Blender's fur, for example, has a zone that a menu 
 `in_blender/scene/simulation_zones` does the same inside Blender.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from functools import partial

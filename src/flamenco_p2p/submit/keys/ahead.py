@@ -1,7 +1,5 @@
 """Begin the search for changed frames while their file is still being saved, read and stored."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 

@@ -1,7 +1,5 @@
 """Explain why a frame was rendered again, from the inputs of its key in two versions of a shot."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass

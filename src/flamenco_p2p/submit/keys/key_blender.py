@@ -3,8 +3,6 @@
 Keys that one Blender has made can be compared, whichever machines have rendered the frames.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -3,8 +3,6 @@
 One Blender on this machine renders both, so differences between the farm's machines do not matter.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Mapping

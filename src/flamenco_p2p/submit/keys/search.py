@@ -3,8 +3,6 @@
 Missing keys of earlier versions are computed, too, as long as that saves render time.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Hold the Blenders that were started ahead of a submission, until it needs them for keys."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager

@@ -3,8 +3,6 @@
 This is only a cache: lost keys are made again from the job's files. All functions block.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Final
 

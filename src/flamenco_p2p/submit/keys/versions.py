@@ -1,7 +1,5 @@
 """Find the earlier versions whose pictures or raw passes a new job may reuse, and their files."""
 
-from __future__ import annotations
-
 import math
 import os
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Open the firewall after the system's own question, or show the settings in which people can."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -4,8 +4,6 @@ All functions block. They change nothing, raise nothing, and never make the syst
 password.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import platform
@@ -185,5 +183,5 @@ def _program_path() -> str:
     """Return the program that firewalls see; a virtual environment's Python only launches it."""
     try:
         return psutil.Process().exe() or sys.executable
-    except (psutil.Error, OSError):
+    except psutil.Error, OSError:
         return sys.executable

@@ -4,8 +4,6 @@ The firewall is read at the start, when the networks change, and when the last c
 While it is blamed, it is also read for people who look, so that the line goes once they fix it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Collection, Sequence

@@ -1,7 +1,5 @@
 """Examine a job's output folder once, and match its files with the results of the versions."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -4,8 +4,6 @@ A delivered file is recognized by its content, and a file in a shared folder by 
 Everything here blocks, and belongs in `drives.run`. An observer is used for one `FolderLook`.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Report what a job's output folder contains, without making page or panel wait for a large one."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from pathlib import Path

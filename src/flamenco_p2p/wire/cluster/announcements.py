@@ -5,8 +5,6 @@ number; a node ignores formats that it does not know. Texts are shortened and lo
 characters, because people see them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final, Literal
 

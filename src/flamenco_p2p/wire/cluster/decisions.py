@@ -3,8 +3,6 @@
 One entry holds the decisions that one fsync makes durable, and the node that decided them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 

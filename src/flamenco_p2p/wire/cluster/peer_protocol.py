@@ -4,8 +4,6 @@ A frame is one binary WebSocket message: a byte for its kind, then its content. 
 of frames and fields of records that it does not know. Invalid content is decoded as None.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 from typing import Annotated, Final, NamedTuple, TypeVar
 
@@ -211,7 +209,7 @@ def is_compatible(ours: Greeting, theirs: Greeting) -> bool:
 def _decode(decoder: msgspec.msgpack.Decoder[T], content: bytes | memoryview) -> T | None:
     try:
         return decoder.decode(content)
-    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
+    except msgspec.MsgspecError, UnicodeDecodeError, RecursionError:
         return None
 
 

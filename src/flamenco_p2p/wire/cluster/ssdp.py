@@ -4,8 +4,6 @@ All managers have the same device id. A worker takes the manager's address from 
 answer and asks there for its name.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from email.utils import format_datetime
 from html import escape

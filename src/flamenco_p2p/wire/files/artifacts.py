@@ -7,8 +7,6 @@ picture is a part of its own, complete once it has the size in its name. The thu
 period are in one part, one behind the other.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Annotated, Final, NamedTuple
 

@@ -5,8 +5,6 @@ with the totals, then one line for each file. The files are sorted by folder, so
 occurs twice is on two lines in a row, and equal lists are equal blobs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
@@ -78,7 +76,7 @@ def encode_manifest(files: Iterable[ManifestFile]) -> Iterator[bytes]:
 def decode_header(line: bytes) -> ManifestHeader:
     try:
         head = _heads.decode(line)
-    except (msgspec.DecodeError, UnicodeError):
+    except msgspec.DecodeError, UnicodeError:
         raise BadManifest("its first line is missing or damaged") from None
     if head.version != VERSION:
         raise BadManifest(
@@ -114,7 +112,7 @@ def decode_files(lines: Iterable[bytes], head: ManifestHeader) -> Iterator[Manif
 def _read_file(line: bytes) -> ManifestFile:
     try:
         file = _files.decode(line)
-    except (msgspec.DecodeError, UnicodeError):
+    except msgspec.DecodeError, UnicodeError:
         raise BadManifest("one of its lines does not describe a file") from None
     if parse_blob(file.sha, file.size) != file.blob:
         raise BadManifest(f"“{file.path[:80]}” has no valid SHA-256 and size")

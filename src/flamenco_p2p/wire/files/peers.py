@@ -4,8 +4,6 @@ A large file travels in parts, so that a node can pass on the parts that it has 
 whole file has a digest, so a node checks the parts once it has all of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated, Final
 
@@ -60,7 +58,7 @@ def encode_blob_query(blobs: Sequence[Blob]) -> bytes:
 def decode_blob_query(body: bytes) -> list[Blob] | None:
     try:
         requested = msgspec.msgpack.decode(body, type=list[tuple[str, int]])
-    except (msgspec.DecodeError, UnicodeError):
+    except msgspec.DecodeError, UnicodeError:
         return None
     blobs = [blob for sha, size in requested if (blob := parse_blob(sha, size)) is not None]
     return blobs if len(blobs) == len(requested) <= MAX_ASKED else None

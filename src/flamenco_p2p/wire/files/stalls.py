@@ -1,7 +1,5 @@
 """The report in which a node tells the manager of its stalled downloads."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Annotated, Final
 

@@ -1,7 +1,5 @@
 """The files and results of jobs in the API, and the nodes that have them."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final, Literal, cast
 
 from msgspec import UNSET, Meta, Struct, UnsetType

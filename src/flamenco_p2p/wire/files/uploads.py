@@ -1,7 +1,5 @@
 """Uploads of a job's files: Flamenco's Shaman API, and those from machines without a node."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from enum import StrEnum

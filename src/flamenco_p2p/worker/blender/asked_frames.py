@@ -3,8 +3,6 @@
 Its animation has no end of its own, and a scene's script can remove the handlers that stop it.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import PurePath
 from typing import Final

@@ -3,8 +3,6 @@
 People keep a card out of the farm by its plain name, in the machine's setting `unused_cards`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Final
 

@@ -4,8 +4,6 @@ Blender is asked in a process of its own, because graphics drivers can crash or 
 is remembered until Blender, the cards or their drivers change.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import logging
@@ -83,7 +81,7 @@ def _known_answer(blender: BlenderProgram, drivers: GraphicsDrivers) -> DeviceAn
     try:
         content = _cache_file(blender, drivers).read_bytes()
         cached = msgspec.json.decode(content, type=_CachedAnswer)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return None
     # A cached problem only holds until a reboot, which may have repaired a driver.
     is_valid = not cached.boot_s or abs(cached.boot_s - psutil.boot_time()) < _CLOCK_CHANGES_S

@@ -4,8 +4,6 @@ EEVEE, Workbench, Grease Pencil and the GPU compositor draw on one card. Only Vu
 line choose which one, so a machine whose preferences say OpenGL keeps to the system's choice.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple

@@ -5,8 +5,6 @@ moves unfinished ones away. The worker only looks at files of the run's own fram
 workers may be writing other files in the same folder.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

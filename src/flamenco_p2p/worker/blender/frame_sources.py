@@ -1,7 +1,5 @@
 """Collect what an open Blender says that its frames are made from: keys, passes and files."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import msgspec

@@ -1,7 +1,5 @@
 """Compare new frames with an earlier version's, if the job has brought these for its check."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Sequence
 from pathlib import Path

@@ -4,8 +4,6 @@ Blender ends with status 0 even after a missing scene, an unknown format or a fu
 output shows these errors.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections import deque

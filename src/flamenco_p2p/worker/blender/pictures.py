@@ -1,7 +1,5 @@
 """Use Blender outside of tasks: convert and compare pictures, and render a test frame."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from pathlib import Path

@@ -3,8 +3,6 @@
 `in_blender/scripts/script_reads` prints these lines.
 """
 
-from __future__ import annotations
-
 import glob
 import json
 import os

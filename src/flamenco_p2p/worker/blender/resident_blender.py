@@ -1,7 +1,5 @@
 """Keep Blender open between frames: its start and loading often take longer than a frame."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math

@@ -4,8 +4,6 @@ Paths are found by their text, so this knows no format and no version of Blender
 checkout cannot be mistaken, as that folder is named after a digest. Everything here blocks.
 """
 
-from __future__ import annotations
-
 import glob
 import json
 import mmap

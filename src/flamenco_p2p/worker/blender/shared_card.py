@@ -1,7 +1,5 @@
 """Let several Blenders work on one graphics card, and give it to one alone after a failure."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Remove from a render request the shortcuts that have failed for its job on this machine."""
 
-from __future__ import annotations
-
 from flamenco_p2p.common.protocol.frames import RenderRequest
 from flamenco_p2p.worker.programs import Programs
 

@@ -1,7 +1,5 @@
 """Follow the files that a Blender saves into staging folders, and clear these away afterwards."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from contextlib import suppress

@@ -6,8 +6,6 @@ lines and error texts are those of Flamenco 3, because its managers, job types a
 know them.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The command `blender-render`: run Blender with the job's arguments and check the result."""
 
-from __future__ import annotations
-
 import ast
 import asyncio
 import hashlib
@@ -605,7 +603,7 @@ def only_sets_up(code: str) -> bool:
         return True
     try:
         nodes = list(ast.walk(ast.parse(code)))
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         return False
     for node in nodes:
         match node:

@@ -1,7 +1,5 @@
 """Run Blender for a task, as a one-off process or in the open Blender, and judge its result."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """What all commands share: their context, parameters, choice of Blender, and running a program."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex
@@ -424,6 +422,6 @@ def _requirement_of_file(blendfile: str) -> BlenderRequirement | None:
     """Read from a .blend which Blender it needs; jobs of Flamenco's add-on or scripts omit that."""
     try:
         version = read_blender_version(Path(blendfile)) if blendfile else None
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None  # Blender will report the error when it opens the file.
     return None if version is None else BlenderRequirement(version, newer_allowed=True)

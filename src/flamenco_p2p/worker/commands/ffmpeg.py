@@ -1,7 +1,5 @@
 """The command `frames-to-video`: make a video of a job's frames."""
 
-from __future__ import annotations
-
 import asyncio
 import fnmatch
 import math

@@ -5,8 +5,6 @@ files. A moved or copied file or folder gets its final name only when it is comp
 cancelled, the commands stop within a megabyte and clean up.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

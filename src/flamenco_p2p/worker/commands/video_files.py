@@ -1,7 +1,5 @@
 """Put videos in their places: whole or not at all, and never over a person's own file."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import AsyncIterator, Iterable, Mapping

@@ -1,7 +1,5 @@
 """Make a task's preview video of segments, most of which are usually encoded already."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
@@ -72,7 +70,7 @@ def _digest(frame: str, folders: TaskFolders) -> str:
 def _join(parts: Sequence[Path], encoder: Encoder, output: Path, sound: Path | None) -> None:
     try:
         mp4.join(parts, encoder.rate, output, sound)
-    except (mp4.CannotJoin, OSError):
+    except mp4.CannotJoin, OSError:
         # The segments go, too: a damaged one would spoil each later try.
         for file in (output, *parts):
             with suppress(OSError):

@@ -1,7 +1,5 @@
 """Fetch tasks for a worker's further Blenders, as many as `frames_at_once` wants."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

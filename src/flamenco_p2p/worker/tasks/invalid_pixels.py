@@ -4,8 +4,6 @@ The OpenEXR library runs in a process of its own. So a damaged file cannot crash
 node is not blocked meanwhile.
 """
 
-from __future__ import annotations
-
 import logging
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The special kinds of work that a task can be: a batch, or a range of an image."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Sequence

@@ -8,8 +8,6 @@ Of a log that becomes too long, only the beginning, the end and some lines of ea
 so that no program can fill the disks of the farm.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -1,7 +1,5 @@
 """A slot, in which a worker runs one task at a time, and the stopwatch that times a task."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterator

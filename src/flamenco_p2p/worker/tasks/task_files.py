@@ -3,8 +3,6 @@
 The worker's node copies the files, as its `TaskFileProvider`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import io
 import logging

@@ -4,8 +4,6 @@
 begins before the farm has assigned its task.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import re

@@ -5,8 +5,6 @@ slot. On a machine that one task does not fill, more tasks of the job run *besid
 `further_slots`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator, Callable

@@ -4,8 +4,6 @@ This only fills the cache. The task of the preview finds its frames by itself, a
 segments that it misses, so a mistake or a crash here costs only time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import fnmatch
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The two programs that can encode the segments of a preview: FFmpeg, and else Blender."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager

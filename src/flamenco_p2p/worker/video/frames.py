@@ -1,7 +1,5 @@
 """Find the frames of a video among files, and list them for FFmpeg."""
 
-from __future__ import annotations
-
 import fnmatch
 import os
 import re

@@ -5,8 +5,6 @@ letters. The box `mdat` has the data, and the tables in `moov` say where each *s
 picture, lies and when it is shown. Everything here blocks.
 """
 
-from __future__ import annotations
-
 import math
 import struct
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Run several encoders at once, for all parts of a node that need a video's segments."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter

@@ -4,8 +4,6 @@ A segment's name is a digest of its pictures and its encoder. So a stored segmen
 other pictures have another name.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Sequence
@@ -61,7 +59,7 @@ def segment_length(picture: str, encoder: Encoder) -> int | None:
     try:
         with Image.open(picture, formats=formats) as image:
             return max(_MIN_FRAMES, _MIN_PIXELS // (image.width * image.height))
-    except (OSError, ValueError, Image.DecompressionBombError):
+    except OSError, ValueError, Image.DecompressionBombError:
         return None
 
 

@@ -1,7 +1,5 @@
 """A node that all tests of a module share."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An older add-on offers the one of its node, and replaces itself by it."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

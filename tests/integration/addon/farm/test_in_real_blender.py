@@ -1,7 +1,5 @@
 """The add-on in the real Blender 5.2, which sets `OCIO` itself and may need its start script."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

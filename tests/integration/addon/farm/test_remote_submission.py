@@ -1,7 +1,5 @@
 """Without a node on this machine, the add-on submits through one elsewhere, and fetches frames."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

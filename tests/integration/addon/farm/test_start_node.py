@@ -1,7 +1,5 @@
 """The add-on starts this machine's node."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import sys

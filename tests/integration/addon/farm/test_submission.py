@@ -1,7 +1,5 @@
 """The add-on submits a scene through this machine's node, exactly once."""
 
-from __future__ import annotations
-
 import os
 import signal
 from pathlib import Path

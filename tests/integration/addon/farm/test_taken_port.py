@@ -1,7 +1,5 @@
 """A killed node leaves its address behind, and another program may have the port by then."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Iterator

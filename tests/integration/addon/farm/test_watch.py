@@ -1,7 +1,5 @@
 """The add-on's view of the farm, with a real node."""
 
-from __future__ import annotations
-
 import io
 import json
 import math

@@ -4,8 +4,6 @@ With `FLAMENCO_TEST_URL`, the shared farm is the one at that address, whichever 
 is. Nobody else should use it meanwhile, and tests that need their own node are skipped.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

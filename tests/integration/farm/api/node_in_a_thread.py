@@ -3,8 +3,6 @@
 Tests can also run its housekeeping at a chosen time. It has no worker: the tests are the workers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Coroutine

@@ -3,8 +3,6 @@
 The tests do not use the project's own client, because it would hide the bytes on the wire.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json
@@ -100,7 +98,7 @@ class Farm:
         try:
             connection.request(method, path, raw, sent)
             return answer_of(connection)
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             connection.close()  # the next request starts afresh
             raise
 

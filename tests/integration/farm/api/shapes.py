@@ -4,8 +4,6 @@ A shape lists the keys that Flamenco's clients need: those that are always there
 and the type of each.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """The statuses and fields in the responses of each operation."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Callable
 from typing import Any

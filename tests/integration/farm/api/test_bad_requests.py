@@ -1,7 +1,5 @@
 """Invalid requests are refused with a message, and the node keeps running."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import socket

@@ -1,7 +1,5 @@
 """The project's own client against a real node."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

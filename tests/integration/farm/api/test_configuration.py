@@ -1,7 +1,5 @@
 """The settings of the farm: Flamenco's configuration, and our own operations."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterator
 from pathlib import Path

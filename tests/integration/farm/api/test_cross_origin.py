@@ -3,8 +3,6 @@
 The routes are those of the running application, so new ones are included.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 

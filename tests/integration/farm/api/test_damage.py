@@ -1,7 +1,5 @@
 """A node whose database is damaged while it runs or before it starts."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import sqlite3

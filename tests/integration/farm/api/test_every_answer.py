@@ -3,8 +3,6 @@
 Responses are compared with the farm's own OpenAPI document. Other tests check what they mean.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import uuid

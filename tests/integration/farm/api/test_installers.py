@@ -1,7 +1,5 @@
 """Download the program from a machine of the farm."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import re

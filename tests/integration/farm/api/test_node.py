@@ -1,7 +1,5 @@
 """A node's start and its problems: a port in use, a full disk, damaged files."""
 
-from __future__ import annotations
-
 import asyncio
 import http.client
 import socket

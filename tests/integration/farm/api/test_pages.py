@@ -1,7 +1,5 @@
 """Everything besides the API: the page, icons, documents; OPTIONS, HEAD, CORS and `?pretty`."""
 
-from __future__ import annotations
-
 import hashlib
 import html
 import json

@@ -1,7 +1,5 @@
 """A request that is sent again after a change of manager changes nothing twice."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from uuid import uuid4
 

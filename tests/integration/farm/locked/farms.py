@@ -1,7 +1,5 @@
 """Nodes in the test's own process, and callers of each kind."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import uuid

@@ -1,7 +1,5 @@
 """What strangers, links and recorded or altered lines achieve in a locked farm."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

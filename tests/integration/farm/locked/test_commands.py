@@ -1,7 +1,5 @@
 """The commands of a locked farm say what a person could not know."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

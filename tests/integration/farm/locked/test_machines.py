@@ -1,7 +1,5 @@
 """Machines come into a locked farm, stay in it, and are removed."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

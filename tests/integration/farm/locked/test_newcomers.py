@@ -1,7 +1,5 @@
 """What a newcomer brings along, and what people are told when they get a step wrong."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import aiohttp

@@ -1,7 +1,5 @@
 """A machine that reaches only one forwarded port, and that nobody can dial."""
 
-from __future__ import annotations
-
 import random
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The manual's examples for a reverse proxy, on a real nginx with a certificate."""
 
-from __future__ import annotations
-
 import hashlib
 import http.client
 import os

@@ -1,7 +1,5 @@
 """A farm has a secret in every place that takes one, and everything fails. Who can read them?"""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Temporary nodes that come with a link leave nothing behind in the list of machines."""
 
-from __future__ import annotations
-
 import operator
 from functools import partial
 from pathlib import Path

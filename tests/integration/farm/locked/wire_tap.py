@@ -1,7 +1,5 @@
 """A port that forwards to another one, as a router does, and records and alters what passes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress

@@ -1,7 +1,5 @@
 """A machine whose node is installed as pipx does it, and one that has no Python."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

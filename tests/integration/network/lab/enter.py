@@ -6,8 +6,6 @@ them, the machine has a battery instead. The program replaces this process, and 
 parent dies. Only the standard library is imported, for a fast start.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import signal

@@ -4,8 +4,6 @@ The manager is killed again and again while jobs run. At the end, every acknowle
 present. No limit is checked.
 """
 
-from __future__ import annotations
-
 import statistics
 import threading
 import time

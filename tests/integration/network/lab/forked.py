@@ -1,7 +1,5 @@
 """Nodes and commands on a machine, as forks (`support.forked_nodes`). A fork runs this module."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 Files and tables that are not named here must not exist, or be empty.
 """
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections import Counter

@@ -5,8 +5,6 @@ the kernel connects them and can cut connections. A process, `soft_switch`, can 
 frames.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

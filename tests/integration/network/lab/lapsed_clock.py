@@ -4,8 +4,6 @@ Time passes as usual, and the test may skip some. The system stamps files with t
 file keeps all settings: the node sees the time that its clock showed when a file was written.
 """
 
-from __future__ import annotations
-
 import asyncio
 import mmap
 import os

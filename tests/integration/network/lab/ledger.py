@@ -3,8 +3,6 @@
 Requests without an answer are not recorded: they may have been carried out or not.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import threading
 from collections import Counter

@@ -5,8 +5,6 @@ tries another one if there is no answer. Repeated requests have the same key. Al
 limit, so that a farm that is stuck fails the test instead of blocking it.
 """
 
-from __future__ import annotations
-
 import base64
 import math
 import secrets

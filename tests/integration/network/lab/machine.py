@@ -1,7 +1,5 @@
 """A machine of the simulated LAN: its node as a process, and requests to this node."""
 
-from __future__ import annotations
-
 import hashlib
 import http.client
 import json

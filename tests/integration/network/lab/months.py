@@ -6,8 +6,6 @@ for the frames is unplugged, a folder of frames is renamed, a clock is wrong, a 
 machine is set up anew. All this happens in a time lapse: each morning is a day later for the nodes.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

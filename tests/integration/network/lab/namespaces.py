@@ -3,8 +3,6 @@
 Their names contain the process id, so that the next run removes what a killed run left behind.
 """
 
-from __future__ import annotations
-
 import ctypes
 import itertools
 import os

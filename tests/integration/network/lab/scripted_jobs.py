@@ -1,7 +1,5 @@
 """Jobs with files that real workers render in no time, by a shell script for each frame."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from uuid import uuid4
 

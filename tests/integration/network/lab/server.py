@@ -1,7 +1,5 @@
 """A server with users and units of its own. Nothing that it writes reaches the real system."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """A real Slurm of one computer, with all its files in one folder and a network of its own."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

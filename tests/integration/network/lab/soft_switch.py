@@ -11,8 +11,6 @@ does. They pass segments whole and with unfinished checksums, together with the 
 needs to finish them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

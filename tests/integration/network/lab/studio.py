@@ -1,7 +1,5 @@
 """A LAN with machines, and conditions of their farm that tests wait for."""
 
-from __future__ import annotations
-
 import sqlite3
 import time
 from collections.abc import Callable, Iterable, Sequence

@@ -3,8 +3,6 @@
 No limit, pause or interval of the program is changed. Work takes as long as it does.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterable

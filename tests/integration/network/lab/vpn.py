@@ -1,7 +1,5 @@
 """A stand-in for a VPN between two machines."""
 
-from __future__ import annotations
-
 import fcntl
 import ipaddress
 import os

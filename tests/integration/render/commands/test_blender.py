@@ -1,7 +1,5 @@
 """The command line of `blender-render`, and how it judges Blender's result."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shlex

@@ -1,7 +1,5 @@
 """A Blender that lacks something leaves the task to another one of the same machine."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Blender's part in a video: the scene's sound, look and settings."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import math

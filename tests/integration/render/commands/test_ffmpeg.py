@@ -1,7 +1,5 @@
 """The command line of `frames-to-video`, and the resulting videos."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

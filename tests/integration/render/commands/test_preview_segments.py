@@ -1,7 +1,5 @@
 """A preview is joined from segments, which FFmpeg or Blender encodes and later versions reuse."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The embedded Blender supports Blender's command line and prints the same messages."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Files of File Output nodes are saved next to the frames, in old and new versions of Blender."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import tomllib

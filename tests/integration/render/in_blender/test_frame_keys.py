@@ -1,7 +1,5 @@
 """If the pixels of frames differ, so do their keys. The scenes are in `tests/trials/frame_keys`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Scripts that set values after the frame's number are told from those that may remember frames."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

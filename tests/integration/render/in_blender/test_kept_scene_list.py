@@ -1,7 +1,5 @@
 """Where the farm would let Cycles keep a scene, the pixels are those without; see `trials`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

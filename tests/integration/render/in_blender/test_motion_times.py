@@ -1,7 +1,5 @@
 """A frame that is left out goes through the same times as one that its engine renders."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

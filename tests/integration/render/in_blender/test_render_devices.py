@@ -3,8 +3,6 @@
 Only Cycles' list of cards is replaced here. Then Blender is asked which device it would use.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

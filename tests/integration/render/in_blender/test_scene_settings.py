@@ -1,7 +1,5 @@
 """Formats and names of output folders have the same meaning in old and new versions of Blender."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An add-on is offered for copying if the file may need it, and tools for the interface are not."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

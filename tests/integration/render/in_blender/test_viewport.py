@@ -1,7 +1,5 @@
 """A file's modifiers are evaluated for the viewport only if a picture could depend on that."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A job needs the devices that its scene is set to, as found in the .blend."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shutil

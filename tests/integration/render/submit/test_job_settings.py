@@ -1,7 +1,5 @@
 """Settings from people and from scenes, with a real Blender where needed."""
 
-from __future__ import annotations
-
 import asyncio
 import filecmp
 import shutil

@@ -1,7 +1,5 @@
 """The farm copies no texture cache of Blender 5.2, and says so where that makes a difference."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

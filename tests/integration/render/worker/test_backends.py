@@ -3,8 +3,6 @@
 Vulkan draws in software here. Its failures are staged by a script in the file.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

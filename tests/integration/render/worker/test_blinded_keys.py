@@ -1,7 +1,5 @@
 """The check notices a gap in the keys: these are blinded to one kind of data at a time."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -3,8 +3,6 @@
 Blender really draws here, but perhaps in software, so the name of its renderer is replaced.
 """
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """An add-on that a job has brought along fails in a real Blender, and the advice fits the cause."""
 
-from __future__ import annotations
-
 import json
 import socket
 import zipfile

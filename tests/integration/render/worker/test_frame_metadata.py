@@ -1,7 +1,5 @@
 """Frames name the artist's file, not its copy on a worker."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

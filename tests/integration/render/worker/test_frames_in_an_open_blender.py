@@ -1,7 +1,5 @@
 """Frames of a Blender that stays open are those of a new Blender, pixel by pixel."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math

@@ -1,7 +1,5 @@
 """An open Blender saves held frames as copies that equal rendered ones, in pixels and metadata."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """An override holds in the picture, or its task fails and says why."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

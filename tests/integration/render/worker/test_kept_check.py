@@ -1,7 +1,5 @@
 """The check allows what devices differ by, and notices small real changes."""
 
-from __future__ import annotations
-
 import random
 from array import array
 from pathlib import Path

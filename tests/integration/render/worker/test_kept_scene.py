@@ -1,7 +1,5 @@
 """An open Blender keeps Cycles' scene where that is safe, and saves the files of Blender alone."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from collections.abc import Callable, Iterable

@@ -3,8 +3,6 @@
 These tests count what Blender does, as times would depend on the machine.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

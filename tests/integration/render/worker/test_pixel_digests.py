@@ -1,7 +1,5 @@
 """Digests of frames depend on their pixels, and not on their metadata."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

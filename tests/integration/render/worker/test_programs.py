@@ -1,7 +1,5 @@
 """The worker chooses the right Blender, and explains what is missing."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from pathlib import Path

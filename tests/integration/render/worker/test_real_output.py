@@ -1,7 +1,5 @@
 """The parser understands the real Blender 5, whose messages differ from those of the wheel."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -4,8 +4,6 @@
 of its scenes; another one gets the job type's arguments for each scene through the worker.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """Pictures of a graphics card count as the same despite its noise; those of a processor do not."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """In a shared folder, results are Blender's own, and nothing that a person has made is lost."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shutil

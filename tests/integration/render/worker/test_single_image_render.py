@@ -1,7 +1,5 @@
 """Single Image Render: the tasks together produce the same picture as Blender alone."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

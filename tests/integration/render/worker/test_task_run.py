@@ -1,7 +1,5 @@
 """The reports of a task, and their order."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

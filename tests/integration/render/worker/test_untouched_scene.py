@@ -1,7 +1,5 @@
 """Previews, keys and raw passes leave no trace in a scene, or its file is opened again."""
 
-from __future__ import annotations
-
 import random
 import subprocess
 from pathlib import Path

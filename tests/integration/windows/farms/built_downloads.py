@@ -1,7 +1,5 @@
 """The zip and the installer, built from this checkout, and a later version to update to."""
 
-from __future__ import annotations
-
 import fcntl
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The tests of a file share a new Windows. The lane prepares it, and the wheel."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

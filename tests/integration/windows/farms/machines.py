@@ -1,7 +1,5 @@
 """Machines with the program, under Wine and on Linux, and a scene for them."""
 
-from __future__ import annotations
-
 import io
 import json
 import subprocess

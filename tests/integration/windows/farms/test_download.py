@@ -1,7 +1,5 @@
 """The downloads are fit for a release, and take nothing with them but themselves."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from functools import partial

@@ -1,7 +1,5 @@
 """The installed program, from the first click to its removal."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import urllib.request

@@ -1,7 +1,5 @@
 """The wheel in an environment of Python 3.11, as pipx and the line of `/get` install it."""
 
-from __future__ import annotations
-
 import io
 import shutil
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Wine has one user, and keeps only what a mode of Unix can express. So the rights are stand-ins.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Blenders from Steam and from the Microsoft Store."""
 
-from __future__ import annotations
-
 import secrets
 import winreg
 from pathlib import Path

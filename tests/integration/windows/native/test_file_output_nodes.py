@@ -1,7 +1,5 @@
 """Blender on Windows saves passes and videos whose names only other systems can hold."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

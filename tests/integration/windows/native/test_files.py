@@ -1,7 +1,5 @@
 """Files, paths and names as only Windows has them."""
 
-from __future__ import annotations
-
 import _winapi
 import ctypes
 import os

@@ -1,7 +1,5 @@
 """The firewall is read from a real registry, and the button's lines pass through a real cmd."""
 
-from __future__ import annotations
-
 import ctypes
 import uuid
 

@@ -1,7 +1,5 @@
 """The calls of Windows that only read or warn."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.power import WhenDone

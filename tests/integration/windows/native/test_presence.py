@@ -1,7 +1,5 @@
 """The calls that tell whether somebody uses Windows."""
 
-from __future__ import annotations
-
 import ctypes
 
 import pytest

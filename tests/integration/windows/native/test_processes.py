@@ -1,7 +1,5 @@
 """Programs on Windows: their priority, suspending them, and the system's own tools."""
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import subprocess

@@ -1,7 +1,5 @@
 """What the removal of a node needs from Windows."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Ports stay open after the errors that Windows reports for a single peer."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import socket

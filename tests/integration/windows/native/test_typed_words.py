@@ -1,7 +1,5 @@
 """Arguments, paths and commands as people type them on Windows."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

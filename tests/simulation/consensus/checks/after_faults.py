@@ -4,8 +4,6 @@ There is one generation soon, with equal databases. Nothing acknowledged is lost
 invented, and all machines keep up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 

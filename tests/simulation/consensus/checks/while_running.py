@@ -3,8 +3,6 @@
 `Checks` sees every write, message, applied entry and acknowledgement, and all disks at once.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from itertools import permutations
 from typing import TYPE_CHECKING

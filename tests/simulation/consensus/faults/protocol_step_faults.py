@@ -4,8 +4,6 @@ A machine crashes or is cut off when a vote is stored, a leader is elected, vote
 generation begins, is sealed or absorbed, a node is accepted, or a snapshot is installed.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from flamenco_p2p.raft.effects import Persist

@@ -1,7 +1,5 @@
 """Random faults: partitions, crashes, sleep, departures, slow disks, wrong clocks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 

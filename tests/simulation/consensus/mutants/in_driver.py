@@ -4,8 +4,6 @@ Each function replaces a method of the simulated driver, disk or database. A rea
 the same bugs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from flamenco_p2p.raft.effects import Apply, InstallSnapshot, Persist, ReadRows, Send

@@ -4,8 +4,6 @@ Each function replaces a method of the core. tests/simulation/core_mutants has t
 generation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -4,8 +4,6 @@ Random walks must find these bugs in the core, in merging and in the driver. Cla
 random faults seldom hit are found by the explorer (tests/simulation/explorer) or by unit tests.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from multiprocessing import get_context

@@ -1,7 +1,5 @@
 """Replication of logs and pictures between real nodes on loopback."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import os

@@ -1,7 +1,5 @@
 """The operations for other nodes: connections and snapshots."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

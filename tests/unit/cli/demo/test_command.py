@@ -1,7 +1,5 @@
 """The demo leaves nothing behind but its results."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

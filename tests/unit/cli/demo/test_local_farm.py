@@ -1,7 +1,5 @@
 """The nodes of the demo."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """The demo on a machine without Blender or its libraries."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The doctor without a running node."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

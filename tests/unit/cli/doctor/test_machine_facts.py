@@ -1,7 +1,5 @@
 """The doctor's facts about this machine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

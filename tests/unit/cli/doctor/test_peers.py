@@ -1,7 +1,5 @@
 """The doctor's facts from other nodes, over real sockets."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any

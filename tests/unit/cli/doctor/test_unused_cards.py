@@ -1,7 +1,5 @@
 """The doctor knows which cards are kept out of the farm, and what that does to EEVEE."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from unittest.mock import AsyncMock

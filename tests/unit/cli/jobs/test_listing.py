@@ -1,7 +1,5 @@
 """The details of a job as lines."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from flamenco_p2p.cli.jobs.listing import (

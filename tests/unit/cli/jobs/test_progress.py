@@ -1,7 +1,5 @@
 """A job's progress, computed from answers and events."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The display of a job's progress, on a terminal and in a file."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Filtering the lines of a log."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

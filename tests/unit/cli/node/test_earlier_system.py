@@ -1,7 +1,5 @@
 """A new system continues with the data folder of the earlier one."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import uuid

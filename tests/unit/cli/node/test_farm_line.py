@@ -1,7 +1,5 @@
 """A node says at its start which farm it belongs to, or why it is alone."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec import structs
 

@@ -1,7 +1,5 @@
 """The log file of a node, and what its terminal shows."""
 
-from __future__ import annotations
-
 import logging
 import sys
 from pathlib import Path

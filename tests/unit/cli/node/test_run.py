@@ -1,7 +1,5 @@
 """The node's flags, and the limit of its restarts."""
 
-from __future__ import annotations
-
 import pytest
 from click.testing import CliRunner
 

@@ -1,7 +1,5 @@
 """The last step of `uninstall`, which people run themselves."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 

@@ -1,7 +1,5 @@
 """The report of the self-test, and what it must not contain."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.cli.selftest_report import STEPS, Report, Step, render_report

@@ -1,7 +1,5 @@
 """How the self-test checks results."""
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The stored addresses of known nodes."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

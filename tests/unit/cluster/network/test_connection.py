@@ -1,7 +1,5 @@
 """One connection, also with a slow peer."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 

@@ -1,7 +1,5 @@
 """Which nodes to dial, and when to retry."""
 
-from __future__ import annotations
-
 import random
 
 from hypothesis import given

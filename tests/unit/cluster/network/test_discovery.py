@@ -1,7 +1,5 @@
 """Discovery by mDNS and broadcast; all traffic stays on the loopback interface."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

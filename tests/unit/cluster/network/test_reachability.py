@@ -1,7 +1,5 @@
 """A node notices a firewall that rises in front of a connected peer."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Connections between nodes, over real sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 

@@ -1,7 +1,5 @@
 """Some space of the disk is kept for ending and deleting jobs."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Recovery of the databases after damage, power loss and restored backups."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from collections.abc import Callable, Sequence

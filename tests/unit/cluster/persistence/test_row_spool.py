@@ -1,7 +1,5 @@
 """Rows collected for another generation are read in chunks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

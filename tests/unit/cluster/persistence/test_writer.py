@@ -1,7 +1,5 @@
 """The writer thread: order and batching of writes, log compaction, snapshots and faults."""
 
-from __future__ import annotations
-
 import os
 import queue
 import sqlite3

@@ -1,7 +1,5 @@
 """The consistency check finds the members whose rows differ, even if it is the manager."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import threading

@@ -1,7 +1,5 @@
 """An observer follows one leader until that leader is silent."""
 
-from __future__ import annotations
-
 from flamenco_p2p.cluster.replication.replica import LEADER_SILENT_S, LeaderObserver
 from flamenco_p2p.farm.ids import NodeId
 

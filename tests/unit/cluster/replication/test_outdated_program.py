@@ -1,7 +1,5 @@
 """A node whose program is too old for the farm only observes it, without data loss."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

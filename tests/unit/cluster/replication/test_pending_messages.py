@@ -1,7 +1,5 @@
 """Messages are sent once the state they depend on is durable, unless the member id changed."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.cluster.replication.pending import PendingMessages

@@ -1,7 +1,5 @@
 """Batching of proposals, and their answers."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """A replica without peers: proposals, answers, a full or slow disk, and faults."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import AsyncIterator, Sequence

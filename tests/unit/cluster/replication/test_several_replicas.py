@@ -1,7 +1,5 @@
 """Several replicas of one farm: replication, partitions, merging and restarts."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import threading

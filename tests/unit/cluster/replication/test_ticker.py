@@ -1,7 +1,5 @@
 """Ticks come when they are planned, and late ones are measured."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Download of snapshots from another node, also over unreliable connections."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator

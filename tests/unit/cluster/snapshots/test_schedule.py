@@ -1,7 +1,5 @@
 """Scheduled snapshots, and snapshots for other nodes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

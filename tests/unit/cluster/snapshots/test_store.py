@@ -1,7 +1,5 @@
 """The store of this node's snapshots."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The steps that command, library and add-on share survive restarts, and need no event loop."""
 
-from __future__ import annotations
-
 import pytest
 
 from blender_addon.core.answers import Submission

@@ -1,7 +1,5 @@
 """Combinations, their names and their folders."""
 
-from __future__ import annotations
-
 from urllib.parse import parse_qsl
 
 import pytest

@@ -1,7 +1,5 @@
 """The program deletes a folder only as far as its mark allows."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

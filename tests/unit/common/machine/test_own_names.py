@@ -1,7 +1,5 @@
 """`uninstall` knows the files that a node writes only in some farms."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

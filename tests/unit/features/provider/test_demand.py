@@ -1,7 +1,5 @@
 """The queue asks for the fewest machines that finish it in time."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from flamenco_p2p.farm.ids import JobId

@@ -1,7 +1,5 @@
 """No failure makes the farm request machines twice, or keep those that have left."""
 
-from __future__ import annotations
-
 import re
 import secrets
 from pathlib import Path

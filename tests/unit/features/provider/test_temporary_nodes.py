@@ -1,7 +1,5 @@
 """A temporary node leaves when it is idle, cut off or warned."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.features.provider.rules import IdleWatch, is_warning

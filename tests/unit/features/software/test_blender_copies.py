@@ -1,7 +1,5 @@
 """A machine copies a Blender only where that lets it render, and takes the one that fits best."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.devices import DeviceNeed, RenderDevices

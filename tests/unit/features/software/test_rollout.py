@@ -1,7 +1,5 @@
 """Machines are updated one by one, and people are told how far that is."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

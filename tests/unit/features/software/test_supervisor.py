@@ -1,7 +1,5 @@
 """A node whose new version fails runs its former one again. The versions are small programs."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """A container's program is updated only by a new image."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

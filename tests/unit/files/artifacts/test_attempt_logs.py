@@ -1,7 +1,5 @@
 """Finding the part of a log that belongs to an attempt."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Paths of logs and pictures."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Thumbnails say what their frames look like."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

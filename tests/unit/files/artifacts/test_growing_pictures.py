@@ -1,7 +1,5 @@
 """The preview of an image shows all ranges so far, in whatever order they come."""
 
-from __future__ import annotations
-
 import io
 from itertools import permutations
 

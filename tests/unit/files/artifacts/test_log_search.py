@@ -1,7 +1,5 @@
 """Searching the logs of a job on a real disk."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

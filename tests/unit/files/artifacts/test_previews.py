@@ -1,7 +1,5 @@
 """Preview pictures on a real disk."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import threading

@@ -1,7 +1,5 @@
 """Task logs on a real disk."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Thumbnails of frames on a real disk."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

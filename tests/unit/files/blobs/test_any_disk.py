@@ -1,7 +1,5 @@
 """A rendered frame is delivered, whatever the disks on its way support."""
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Iterator

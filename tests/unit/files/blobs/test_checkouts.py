@@ -1,7 +1,5 @@
 """Checkouts are complete, stay inside their folder, and deletion never affects other files."""
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import os

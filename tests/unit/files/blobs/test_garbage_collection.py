@@ -1,7 +1,5 @@
 """Unused blobs are deleted; when in doubt, they stay."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator

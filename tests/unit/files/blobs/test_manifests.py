@@ -1,7 +1,5 @@
 """Manifests are read line by line, and invalid ones are refused."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Callable, Iterator

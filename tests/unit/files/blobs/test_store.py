@@ -1,7 +1,5 @@
 """Files are stored completely or not at all."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import hashlib

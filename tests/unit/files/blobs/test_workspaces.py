@@ -1,7 +1,5 @@
 """The files of a job, as its tasks find them on this machine."""
 
-from __future__ import annotations
-
 import hashlib
 import subprocess
 import sys

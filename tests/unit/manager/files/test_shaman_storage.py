@@ -1,7 +1,5 @@
 """Deleting the checkouts of jobs, also while the storage is not available."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

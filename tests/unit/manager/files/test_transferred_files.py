@@ -1,7 +1,5 @@
 """Jobs with transferred files: which workers can have them, and lost results."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """People's requests about many jobs or workers at once."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

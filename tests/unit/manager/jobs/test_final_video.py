@@ -1,7 +1,5 @@
 """A finished job gets a task for its final video, which only workers that know it may take."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

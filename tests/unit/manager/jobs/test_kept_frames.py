@@ -1,7 +1,5 @@
 """What a job can keep of an earlier one, and what the farm does if it cannot."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec import structs
 

@@ -5,8 +5,6 @@ the real manager and are merged as in a cluster. The result must equal that of a
 gets both requests in order.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import Awaitable, Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """New overrides of a job apply to all frames that are not finished."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p import clock

@@ -1,7 +1,5 @@
 """Reports about jobs, from the live state and the database."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Re-rendering and adding frames, also while others change the job."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Submitting jobs, also twice at the same time, or with a failure half way."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The titles of the versions of a shot."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 from flamenco_p2p import clock

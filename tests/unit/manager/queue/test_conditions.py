@@ -1,7 +1,5 @@
 """Jobs wait for jobs and for a time, and keep to their limits of machines."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

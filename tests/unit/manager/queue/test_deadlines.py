@@ -1,7 +1,5 @@
 """Jobs with a deadline, on a real manager whose clock is set forward as frames are rendered."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncIterator

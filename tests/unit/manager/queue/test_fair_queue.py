@@ -1,7 +1,5 @@
 """The manager gives machines to people in turn."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from flamenco_p2p import clock

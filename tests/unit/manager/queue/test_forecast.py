@@ -1,7 +1,5 @@
 """Forecasting when all jobs are finished."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Jobs that pause after their test frames until somebody has reviewed them."""
 
-from __future__ import annotations
-
 from blender_addon.core.answers import read_job
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd

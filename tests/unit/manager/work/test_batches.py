@@ -1,7 +1,5 @@
 """A worker renders short frames in one go, and each of them stays a task of its own."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p import clock

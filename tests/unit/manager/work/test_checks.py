@@ -1,7 +1,5 @@
 """A check goes to the machine with the earlier picture, and its failure ends all reuse."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p import clock

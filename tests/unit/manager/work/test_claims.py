@@ -1,7 +1,5 @@
 """However workers get and lose work, a task is given to one of them, and none is left behind."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from contextlib import suppress

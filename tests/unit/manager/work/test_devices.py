@@ -1,7 +1,5 @@
 """Tasks go to machines with the graphics cards that their scenes need, or wait for one."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p import clock

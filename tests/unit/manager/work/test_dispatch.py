@@ -1,7 +1,5 @@
 """Assigning tasks while other workers wait, and when an assignment fails."""
 
-from __future__ import annotations
-
 import asyncio
 
 import msgspec

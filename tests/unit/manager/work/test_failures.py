@@ -1,7 +1,5 @@
 """One failure stays one failure: it counts against the task, worker or scene that caused it."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """While the manager is older, one newer node protects people's files in its place."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The manager knows the frames of jobs that were rendered before it took over."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """What workers report decides which frames each of them gets."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The rest of a hold goes to the Blender that has its picture, and wrong copies never count."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Machines get neighbouring slices of an image, and those of a lost one go to others."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p import clock

@@ -1,7 +1,5 @@
 """The plan allows Cycles to keep a scene, and frames of a scene that has differed never count."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A task waits for a worker on whose system all of its variables have a value."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """All frames of a job come from one Blender, whichever machines render them."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """A preview video goes to the submitting machine, which has encoded most of it while rendering."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p import clock

@@ -1,7 +1,5 @@
 """The order of tasks, also when jobs and tasks change between two requests."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A worker learns its next task before the present one has ended."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Doubtful and slow frames are rendered by a second worker, and the right picture is used."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Sequence

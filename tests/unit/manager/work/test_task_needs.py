@@ -1,7 +1,5 @@
 """A task's failure counts as long as the farm cannot store what the task needs."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.devices import DeviceNeed

@@ -1,7 +1,5 @@
 """Timeouts of tasks, by a clock that the tests set."""
 
-from __future__ import annotations
-
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import TaskKey, WorkerId, format_id, format_task_id
 from flamenco_p2p.farm.jobs import FrameProgress

@@ -1,7 +1,5 @@
 """What workers report, also late, twice, or while something else happens."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

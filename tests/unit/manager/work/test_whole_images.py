@@ -1,7 +1,5 @@
 """An image that cannot be divided goes to the fastest machine that is idle."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p import clock

@@ -1,7 +1,5 @@
 """People's requests about workers and tags, and their effect on the assignment of tasks."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

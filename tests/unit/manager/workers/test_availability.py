@@ -1,7 +1,5 @@
 """Machines in use get only their own person's tasks, and others take over what waits there."""
 
-from __future__ import annotations
-
 import asyncio
 
 from flamenco_p2p import clock

@@ -1,7 +1,5 @@
 """The recent statuses and pictures of workers."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

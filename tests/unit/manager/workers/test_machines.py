@@ -1,7 +1,5 @@
 """Machines that are gone are forgotten: by people, or because others have their place."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p import clock

@@ -1,7 +1,5 @@
 """Queue, estimates and members go by whether a machine is there, not by what it said last."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 The nights of these tests are around the present time, since stamps use the real clock.
 """
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

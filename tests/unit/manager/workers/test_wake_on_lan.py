@@ -1,7 +1,5 @@
 """The manager wakes sleeping machines for tasks that nobody takes."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

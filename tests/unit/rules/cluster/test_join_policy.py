@@ -1,7 +1,5 @@
 """Two nodes agree on whether they belong to the same farm."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.rules.cluster.members import (

@@ -1,7 +1,5 @@
 """Cables, Wi-Fi and tunnels are told apart by what each system shows of an adapter."""
 
-from __future__ import annotations
-
 import struct
 
 import pytest

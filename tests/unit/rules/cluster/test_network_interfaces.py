@@ -1,7 +1,5 @@
 """The farm uses the interfaces that lead to other machines."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.rules.cluster.media import Medium

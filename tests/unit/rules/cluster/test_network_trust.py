@@ -1,7 +1,5 @@
 """Networks are known by their routers, and an open farm is open only on trusted ones."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The URLs of a node, the best first."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, node_urls, urls_for_caller

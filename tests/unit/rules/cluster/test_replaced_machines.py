@@ -1,7 +1,5 @@
 """A node at the address of one that is gone, and with its name, is the same machine."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.cluster import NodeView

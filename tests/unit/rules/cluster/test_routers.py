@@ -4,8 +4,6 @@ The tables of Windows were recorded under Wine. Those of macOS follow output tha
 published; no Mac has printed these.
 """
 
-from __future__ import annotations
-
 import socket
 import sys
 

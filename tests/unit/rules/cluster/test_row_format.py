@@ -1,7 +1,5 @@
 """The format of sent rows never changes within a version."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

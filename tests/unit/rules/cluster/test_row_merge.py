@@ -1,7 +1,5 @@
 """Merging rows of two branches gives the same row in any order, and if repeated."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache
 from random import Random

@@ -1,7 +1,5 @@
 """Machines that are always on weigh more as voters."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.rules.cluster.members import MIN_FREE_BYTES, MachineTraits, voter_weight

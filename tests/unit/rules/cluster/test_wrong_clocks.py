@@ -1,7 +1,5 @@
 """The machine whose clock is wrong is named."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.rules.cluster.members import wrong_clocks

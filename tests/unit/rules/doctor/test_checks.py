@@ -1,7 +1,5 @@
 """The doctor's findings, given the facts about a machine."""
 
-from __future__ import annotations
-
 import math
 from typing import Any
 

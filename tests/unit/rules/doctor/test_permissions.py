@@ -1,7 +1,5 @@
 """The doctor names what the system has to allow."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from flamenco_p2p.rules.doctor import DoctorFacts, OtherNode, run_checks

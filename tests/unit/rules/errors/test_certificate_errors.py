@@ -1,7 +1,5 @@
 """Each certificate error is explained with a remedy."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.rules.errors import explain_certificate_error, explain_connection_error

@@ -1,7 +1,5 @@
 """The sentence about frames that have failed."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.common.notices import said

@@ -1,7 +1,5 @@
 """Remedies fit the error, whatever the files are called."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.common.notices import Notice, errors, said

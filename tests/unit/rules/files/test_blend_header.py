@@ -1,7 +1,5 @@
 """The Blender version is read from the first bytes of a .blend."""
 
-from __future__ import annotations
-
 import gzip
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Files of a project get portable places in the checkout, and still find each other."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

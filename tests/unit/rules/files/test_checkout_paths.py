@@ -1,7 +1,5 @@
 """Paths from clients cannot lead out of their folder."""
 
-from __future__ import annotations
-
 import posixpath
 import string
 

@@ -1,7 +1,5 @@
 """What is said about a folder, given its files and the versions of its shot."""
 
-from __future__ import annotations
-
 from flamenco_p2p.farm.folders import FolderVideo
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.job_views import ActionKind, Severity

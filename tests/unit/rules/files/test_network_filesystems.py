@@ -1,7 +1,5 @@
 """Network drives are recognized in a table of mounts."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.rules.files.network_filesystems import (

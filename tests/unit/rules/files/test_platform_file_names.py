@@ -1,7 +1,5 @@
 """Each file of a job has a unique, valid name on every platform."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 

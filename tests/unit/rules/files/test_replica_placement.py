@@ -1,7 +1,5 @@
 """Replicas are placed without a coordinator, and within the disk's quota."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.ids import NodeId

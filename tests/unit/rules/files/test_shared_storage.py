@@ -1,7 +1,5 @@
 """Which machines see the right shared folder."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

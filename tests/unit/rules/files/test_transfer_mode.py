@@ -1,7 +1,5 @@
 """The transfer mode of a job's files, and the job's settings in each mode."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.common.errors import Refused

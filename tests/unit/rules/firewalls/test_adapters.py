@@ -1,7 +1,5 @@
 """A firewall matters only on the adapters at which the farm's machines arrive."""
 
-from __future__ import annotations
-
 from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.firewalls.blame import farm_adapters

@@ -1,7 +1,5 @@
 """Linux' firewalls are judged by texts that are written after the formats of their tools."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.rules.firewalls import linux

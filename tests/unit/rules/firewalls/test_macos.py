@@ -3,8 +3,6 @@
 `RECORDED` is the start of output that a user posted; the other texts are written after the format.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.rules.firewalls.macos import read_macos_firewall

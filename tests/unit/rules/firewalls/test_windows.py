@@ -4,8 +4,6 @@
 written after published exports of the registry.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What frames look like in tests."""
 
-from __future__ import annotations
-
 import random
 
 from flamenco_p2p.files.artifacts.previews import format_look

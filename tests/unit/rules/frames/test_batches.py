@@ -1,7 +1,5 @@
 """Which frames a worker renders in one go."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The frames of a task are found in its command line."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,5 @@
 """Faults are noticed in made-up shots; cuts, fades, flashes and motion are none."""
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Frame ranges are read and written, and job types split them into the same frames."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

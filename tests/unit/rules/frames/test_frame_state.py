@@ -1,7 +1,5 @@
 """Which task counts for a frame, how long it took, and under which name it is."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Machines get ranges of an image by what they have managed, and finish together."""
 
-from __future__ import annotations
-
 import heapq
 import json
 

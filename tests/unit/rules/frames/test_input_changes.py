@@ -1,7 +1,5 @@
 """Two dumps of a key's inputs become a few lines for artists."""
 
-from __future__ import annotations
-
 from flamenco_p2p.common.protocol.frame_inputs import ORDER, InputLine
 from flamenco_p2p.rules.frames.input_changes import changed_blocks
 

@@ -1,7 +1,5 @@
 """Kept frames go where the new job would save them, and few of them are checked."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.kept import Origin

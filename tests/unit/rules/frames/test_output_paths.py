@@ -1,7 +1,5 @@
 """Output paths are those of Blender 3.4.1 and 5.0.1."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Overrides as people type them, and the script that sets them in Blender."""
 
-from __future__ import annotations
-
 import ast
 from contextlib import suppress
 from typing import Any

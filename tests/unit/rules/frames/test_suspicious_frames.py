@@ -1,7 +1,5 @@
 """Suspicious frames follow from pictures and verdicts alone."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

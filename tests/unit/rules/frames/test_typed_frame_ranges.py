@@ -1,7 +1,5 @@
 """The farm, the add-on and job types read typed frame ranges in the same way."""
 
-from __future__ import annotations
-
 import json
 from functools import cache
 

@@ -1,7 +1,5 @@
 """A status that people set becomes an action, or an error with a remedy."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.common.errors import Unfitting

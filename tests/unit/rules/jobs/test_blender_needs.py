@@ -1,7 +1,5 @@
 """What a job needs of Blender: which Blenders suit it, how that is stored, and how it is joined."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """How long the steps of a job take."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The status of a job follows the table in the rule's docstring."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

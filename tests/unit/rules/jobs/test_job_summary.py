@@ -1,7 +1,5 @@
 """What people read about jobs in which frames failed, and about those that were stopped."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from flamenco_p2p.farm.files import Blob, Checkout

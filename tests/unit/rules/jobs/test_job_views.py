@@ -1,7 +1,5 @@
 """The views of jobs and sets: which notices they have, and which action is next."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

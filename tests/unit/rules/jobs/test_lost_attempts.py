@@ -1,7 +1,5 @@
 """One rule repairs the attempts on which the farm and a worker disagree."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

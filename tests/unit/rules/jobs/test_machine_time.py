@@ -1,7 +1,5 @@
 """How much of a job's machine time was rendering, and what would help."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.ids import JobId, WorkerId

@@ -1,7 +1,5 @@
 """All frames of a job come from one Blender: the one that most machines have."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import Any
 

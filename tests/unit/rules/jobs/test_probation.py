@@ -1,7 +1,5 @@
 """A worker that fails everything gets single tasks on trial, with growing pauses."""
 
-from __future__ import annotations
-
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.rules.jobs.retry_policy import NO_STREAK, FailureInARow, losing_streak
 from flamenco_p2p.rules.released_sentences import read_error

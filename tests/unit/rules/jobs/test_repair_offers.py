@@ -1,7 +1,5 @@
 """Processors are offered only if a card is the cause, and if they change how the job renders."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

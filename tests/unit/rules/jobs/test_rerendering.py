@@ -1,7 +1,5 @@
 """Re-rendering frames requeues and adds the right tasks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

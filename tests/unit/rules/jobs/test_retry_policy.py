@@ -1,7 +1,5 @@
 """A failure counts against the task, the worker or the scene that caused it."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Jobs are served in order, and workers only get suitable tasks."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which files continue a shot."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.rules.jobs.shots import ShotFile, continues

@@ -1,7 +1,5 @@
 """Tasks time out after long silence or a long run time, and stall without progress."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

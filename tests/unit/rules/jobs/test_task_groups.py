@@ -1,7 +1,5 @@
 """A job's tasks are summarized in a few groups."""
 
-from __future__ import annotations
-
 from flamenco_p2p.rules.jobs.job_summary import MAX_GROUPS, task_groups
 
 

@@ -1,7 +1,5 @@
 """The status of a task follows the table in the rule's docstring."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

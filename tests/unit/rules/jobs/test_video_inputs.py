@@ -1,7 +1,5 @@
 """A video's command gets the frames that the video shows."""
 
-from __future__ import annotations
-
 import msgspec
 
 from flamenco_p2p.rules.jobs.task_roles import derive_role

@@ -1,7 +1,5 @@
 """Reasons why jobs and tasks wait."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

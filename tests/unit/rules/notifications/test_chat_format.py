@@ -1,7 +1,5 @@
 """Each chat service gets messages in its own format, and names stay plain text."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Mail goes to a job's owner, through the right server."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

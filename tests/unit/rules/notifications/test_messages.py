@@ -1,7 +1,5 @@
 """Notifications respect quiet hours, and summarize jobs."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.journal import JournalEntry, Requester

@@ -1,7 +1,5 @@
 """The address of an MQTT broker is parsed."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.rules.notifications import MqttAddress, parse_mqtt_address

@@ -1,7 +1,5 @@
 """Every task is rendered once, and where skipping is costly, runs are faster than turns."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Sequence
 

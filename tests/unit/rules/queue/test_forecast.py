@@ -1,7 +1,5 @@
 """Estimates from the whole queue."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The samples that are offered for a deadline, in simulated nights."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.deadlines import PROBE_TASKS, DeadlineOutlook, DeadlineState

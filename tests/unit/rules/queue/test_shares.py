@@ -1,7 +1,5 @@
 """People share a simulated farm."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.rules.queue.shares import (

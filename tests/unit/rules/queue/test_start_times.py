@@ -1,7 +1,5 @@
 """Times before which a job does not start."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from zoneinfo import ZoneInfo
 

@@ -1,7 +1,5 @@
 """Settings of the whole farm are validated, stored and parsed."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

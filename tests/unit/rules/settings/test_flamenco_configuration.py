@@ -1,7 +1,5 @@
 """Flamenco's configuration file is rendered from the settings, and changes them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

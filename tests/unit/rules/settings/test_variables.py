@@ -1,7 +1,5 @@
 """Variables give each platform its own value for the same name."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

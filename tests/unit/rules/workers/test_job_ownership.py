@@ -1,7 +1,5 @@
 """Whose a job is, from the names of its submitter and of the machine's person."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.rules.workers.machine_use import is_own_job, submitter_name

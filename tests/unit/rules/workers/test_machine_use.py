@@ -1,7 +1,5 @@
 """For whom a machine renders, depending on the people there."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

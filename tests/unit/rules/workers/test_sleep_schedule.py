@@ -1,7 +1,5 @@
 """Sleep schedules are correct despite time zones and changes of the clock."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta, tzinfo
 from zoneinfo import ZoneInfo
 

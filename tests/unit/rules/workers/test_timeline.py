@@ -1,7 +1,5 @@
 """Workers' attempts are summarized in few periods."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.ids import JobId, WorkerId

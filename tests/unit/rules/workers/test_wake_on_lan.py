@@ -1,7 +1,5 @@
 """Which sleeping machines are woken, and when."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec import structs
 

@@ -1,7 +1,5 @@
 """A worker's status and pending request follow the table in the rule's docstring."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Adding tasks to a job, and what is requeued because of them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 import pytest

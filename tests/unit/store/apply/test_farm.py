@@ -1,7 +1,5 @@
 """All members raise the level of the tables at the same log entry, and can compare their data."""
 
-from __future__ import annotations
-
 import sqlite3
 from pathlib import Path
 

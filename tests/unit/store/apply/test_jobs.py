@@ -1,7 +1,5 @@
 """How decisions about jobs change the farm."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from typing import Any

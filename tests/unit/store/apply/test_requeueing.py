@@ -1,7 +1,5 @@
 """Requeueing jobs and single tasks: what is done again, and what is kept."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from functools import partial

@@ -1,7 +1,5 @@
 """The result of a second attempt replaces that of the first one, in one decision."""
 
-from __future__ import annotations
-
 from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.files import Blob, Checkout, OutputFile

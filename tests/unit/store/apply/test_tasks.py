@@ -1,7 +1,5 @@
 """How decisions about single tasks change the farm."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """How decisions about workers change the farm."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.common.errors import Conflict, Unfitting, Unknown

@@ -1,7 +1,5 @@
 """Every replicated table and column has a rule for merging two branches."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """A newcomer brings its own jobs, and changes nothing that the farm has."""
 
-from __future__ import annotations
-
 from hypothesis import example, given
 
 from flamenco_p2p.store.payloads import own_jobs_only

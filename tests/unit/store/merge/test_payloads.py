@@ -1,7 +1,5 @@
 """Sending rows from one branch of history to another."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

@@ -1,7 +1,5 @@
 """Branches with random histories have the same data after any order of merges."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Jobs, tasks and workers after two parts of a split farm were merged."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 import pytest

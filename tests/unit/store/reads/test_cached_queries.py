@@ -1,7 +1,5 @@
 """A query that is repeated needs no thread while the tables stay the same."""
 
-from __future__ import annotations
-
 import sqlite3
 from itertools import count
 from pathlib import Path

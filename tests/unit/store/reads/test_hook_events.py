@@ -1,7 +1,5 @@
 """Which events the tasks of a job cause."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from pathlib import Path

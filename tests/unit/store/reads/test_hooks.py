@@ -1,7 +1,5 @@
 """Hooks find the events of another branch after a merge, and know that they may be repetitions."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from flamenco_p2p.farm.hooks import HookEvent, HookProgress

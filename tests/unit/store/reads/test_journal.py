@@ -1,7 +1,5 @@
 """The journal tells who did what, and can be searched."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

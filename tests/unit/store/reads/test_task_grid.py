@@ -1,7 +1,5 @@
 """Task summaries, and the changes since a log entry."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

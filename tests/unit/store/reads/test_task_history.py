@@ -1,7 +1,5 @@
 """Attempts, failures, durations and dependencies of tasks."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable

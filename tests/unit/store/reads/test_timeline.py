@@ -1,7 +1,5 @@
 """The recent work of workers."""
 
-from __future__ import annotations
-
 from flamenco_p2p.store.reads.history import Timeline, TimelineData
 from tests.unit.store.in_memory_farm import BEGINNING_MS, FarmOnPaper
 from tests.unit.store.reads.test_task_history import run_query

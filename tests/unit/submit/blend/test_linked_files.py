@@ -1,7 +1,5 @@
 """Files that other files than a .blend name are found, whatever the format."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

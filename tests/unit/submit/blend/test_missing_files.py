@@ -1,7 +1,5 @@
 """Files that a scene lacks, and where they may be."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Finding the files that a Blender project's settings name."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Parts of a data-block that Blender no longer renders. Its present versions cannot save them."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A Blender that was started ahead serves one request of its kind, and never stays for good."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Announcements of nodes on the network."""
 
-from __future__ import annotations
-
 import msgspec
 from hypothesis import given
 from hypothesis import strategies as st

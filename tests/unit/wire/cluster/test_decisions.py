@@ -1,7 +1,5 @@
 """Every later program can read today's log, and an older one never misreads it."""
 
-from __future__ import annotations
-
 from dataclasses import is_dataclass
 from pathlib import Path
 from typing import Annotated, Any, NewType, get_args, get_origin, get_type_hints

@@ -1,7 +1,5 @@
 """Ephemeral state as bytes."""
 
-from __future__ import annotations
-
 from flamenco_p2p.farm.events import LastRendered, TaskLogged
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import FarmStatus

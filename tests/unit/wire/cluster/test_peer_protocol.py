@@ -1,7 +1,5 @@
 """Frames between nodes: valid and invalid ones."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from hypothesis import given

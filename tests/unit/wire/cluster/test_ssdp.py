@@ -1,7 +1,5 @@
 """SSDP messages, exactly as Flamenco's workers send and read them."""
 
-from __future__ import annotations
-
 import xml.etree.ElementTree as ET
 from datetime import UTC, datetime
 

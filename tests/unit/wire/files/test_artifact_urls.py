@@ -1,7 +1,5 @@
 """Addresses of logs and pictures."""
 
-from __future__ import annotations
-
 from flamenco_p2p.wire.files.artifacts import render_last_rendered, render_task_log_info
 from flamenco_p2p.wire.json import encode
 from tests.unit.wire.examples import JOB_ID, JOB_TEXT, TASK_KEY, TASK_TEXT

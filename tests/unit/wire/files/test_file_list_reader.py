@@ -1,7 +1,5 @@
 """Long lists of files are read in pieces, with the same result as in one piece."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The parts in which nodes copy large files."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,7 +1,5 @@
 """A card that is kept out of the farm renders nothing, under whichever name Blender knows it."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.common.protocol.devices import plain_name

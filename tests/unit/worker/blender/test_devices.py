@@ -1,7 +1,5 @@
 """Each Blender is asked once what it can render with. Its answers are recorded ones."""
 
-from __future__ import annotations
-
 import json
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A Blender draws with its machine's back end, on its best cards. The cards are made up."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

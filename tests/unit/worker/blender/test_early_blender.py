@@ -1,7 +1,5 @@
 """A Blender waits for the next job for as long as jobs keep coming."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import AsyncIterator
 

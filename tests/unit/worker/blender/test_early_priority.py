@@ -1,7 +1,5 @@
 """A Blender for which a person waits starts as quickly as other programs, and renders politely."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Unfinished frames are moved away; complete ones stay until their new ones arrive."""
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

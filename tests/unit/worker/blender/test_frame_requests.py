@@ -1,7 +1,5 @@
 """Which command lines an open Blender can serve, and how they are split."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.worker.commands.blender import FrameRequest, only_sets_up, split_frame_request

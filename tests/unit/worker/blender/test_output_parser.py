@@ -1,7 +1,5 @@
 """Blender's output and its meaning. Most lines were recorded from 3.4.1, 4.2.23 and 5.0.1."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.jobs import FrameProgress

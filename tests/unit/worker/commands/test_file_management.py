@@ -1,7 +1,5 @@
 """The commands for files and folders."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -1,7 +1,5 @@
 """The commands `exec`, `echo` and `sleep`, unknown commands, and the parsing of parameters."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from typing import Any

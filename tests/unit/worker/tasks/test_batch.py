@@ -1,7 +1,5 @@
 """The limits of a batch."""
 
-from __future__ import annotations
-
 import asyncio
 from unittest.mock import AsyncMock, Mock
 

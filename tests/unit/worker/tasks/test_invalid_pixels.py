@@ -1,7 +1,5 @@
 """Pixels of OpenEXR frames that are no numbers are found, in the finished picture only."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

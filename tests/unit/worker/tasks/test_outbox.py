@@ -1,7 +1,5 @@
 """Delivery of reports to the farm, with a real database and real sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import sqlite3

@@ -1,7 +1,5 @@
 """Previews and thumbnails of a task's frames on their way to the farm."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import os

@@ -1,7 +1,5 @@
 """Tasks whose files the farm copies: when a task fails, and when it is requeued."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Log lines and progress are sent in batches, but soon."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """How a task's time is split into phases."""
 
-from __future__ import annotations
-
 import pytest
 
 from flamenco_p2p.farm.completion import TaskTimes

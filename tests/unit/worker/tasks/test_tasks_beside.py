@@ -1,7 +1,5 @@
 """A machine that one task does not fill runs others beside it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator, Callable

@@ -3,8 +3,6 @@
 `rules/changes/README.md` explains how two inventories prove that a frame is unchanged.
 """
 
-from __future__ import annotations
-
 import hashlib
 import struct
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Read the F-curves that data-blocks play, and clear the stored values that these overwrite."""
 
-from __future__ import annotations
-
 import math
 import re
 import struct

@@ -1,7 +1,5 @@
 """Find dependency cycles, in which Blender uses values from another frame."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Digest the data of a .blend along its pointers, without memory addresses and ignored parts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from itertools import chain
 

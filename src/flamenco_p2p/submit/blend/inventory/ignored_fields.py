@@ -4,8 +4,6 @@ A wrong entry causes wrong frames. Before you add a field, find out what can rea
 do read ignored fields, such as scripts, must be caught in `limits`.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

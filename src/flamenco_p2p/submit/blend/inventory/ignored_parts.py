@@ -1,7 +1,5 @@
 """Remove data that does not affect pictures, in cases that `ignored_fields` cannot express."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final

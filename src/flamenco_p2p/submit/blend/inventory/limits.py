@@ -4,8 +4,6 @@ Such a feature may carry a change into other frames, as a simulation does, or ma
 are otherwise ignored, as a script does. The lists here name what is known to do neither.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final

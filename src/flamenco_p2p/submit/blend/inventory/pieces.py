@@ -4,8 +4,6 @@ Unlike Blender Asset Tracer, this reader needs no temporary file for a compresse
 only microseconds for each piece.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import math

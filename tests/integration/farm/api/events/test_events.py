@@ -1,7 +1,5 @@
 """The event stream, as a browser or a script follows it."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket

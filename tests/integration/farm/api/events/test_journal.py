@@ -1,7 +1,5 @@
 """The journal, as people and programs read it."""
 
-from __future__ import annotations
-
 from tests.integration.farm.api.requests import V3, Farm
 
 JOURNAL = "/api/p2p/v1/journal"

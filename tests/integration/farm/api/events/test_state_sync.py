@@ -1,7 +1,5 @@
 """The state stream, with which the page follows the whole farm."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

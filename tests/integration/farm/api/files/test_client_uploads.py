@@ -1,7 +1,5 @@
 """Uploads from a machine without a node: a node stores the files of its job."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Invalid file names and sizes are refused."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.farm.api.requests import V3, Farm

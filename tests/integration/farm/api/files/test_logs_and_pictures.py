@@ -1,7 +1,5 @@
 """Logs and pictures: workers upload them, clients download them."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import uuid

@@ -1,7 +1,5 @@
 """The output files of a job whose files are copied: list and download them."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import zipfile

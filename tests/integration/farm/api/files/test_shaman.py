@@ -1,7 +1,5 @@
 """File uploads as Flamenco's add-on sends them, and the deletion of unused files."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Thumbnails of frames: workers upload them, clients see them."""
 
-from __future__ import annotations
-
 import io
 import json
 

@@ -1,7 +1,5 @@
 """The effects of failing workers on tasks, workers and jobs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.integration.farm.api.requests import Farm, Worker

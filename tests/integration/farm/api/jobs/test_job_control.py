@@ -1,7 +1,5 @@
 """Changes of jobs and tasks that people request, and their effects."""
 
-from __future__ import annotations
-
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 

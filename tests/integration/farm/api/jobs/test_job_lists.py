@@ -1,7 +1,5 @@
 """Lists of jobs and tasks: filters, search, order, pages and counts."""
 
-from __future__ import annotations
-
 import asyncio
 import uuid
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reports on jobs: waiting reasons, attempts, errors, logs and progress."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Job types of a farm with people's own scripts, in a real node with its compiler."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

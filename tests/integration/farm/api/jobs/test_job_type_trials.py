@@ -1,7 +1,5 @@
 """Previews for authors of job types, and for people who set variables."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Failures say in one sentence what is wrong, and one request removes the cause."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Re-render frames of a job, add frames to it, and requeue single tasks."""
 
-from __future__ import annotations
-
 import uuid
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Submit a .blend file from the artist's own machine."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import time

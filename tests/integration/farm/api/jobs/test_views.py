@@ -1,7 +1,5 @@
 """Whole views of jobs and sets, from any node."""
 
-from __future__ import annotations
-
 import uuid
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which workers may run a job (tags and blocklist), and the deletion of many jobs."""
 
-from __future__ import annotations
-
 import uuid
 from datetime import datetime, timedelta
 

@@ -4,8 +4,6 @@ It keeps one connection and sends Go's headers. It reads a body only if its type
 an empty JSON body as a broken response.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

@@ -1,7 +1,5 @@
 """The responses that Flamenco's own worker relies on, over the same bytes that it sends."""
 
-from __future__ import annotations
-
 import io
 import time
 from collections.abc import Iterator

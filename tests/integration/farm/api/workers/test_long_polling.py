@@ -1,7 +1,5 @@
 """Long polling: a waiting client gets a response as soon as there is news."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

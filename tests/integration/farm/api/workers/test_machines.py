@@ -1,7 +1,5 @@
 """Machines: their timeline, hardware, load and test frames."""
 
-from __future__ import annotations
-
 from tests.integration.farm.api.requests import Farm, eventually
 
 P2P = "/api/p2p/v1"

@@ -1,7 +1,5 @@
 """People's files in a shared folder survive workers that overwrite them in place."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any

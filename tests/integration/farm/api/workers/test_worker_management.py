@@ -1,7 +1,5 @@
 """Managing workers: lists, requested status, tags, sleep schedules and deletion."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterator
 from functools import partial

@@ -1,7 +1,5 @@
 """The protocol between workers and the farm."""
 
-from __future__ import annotations
-
 import json
 import time
 
