@@ -7,13 +7,11 @@ overflows, their stream ends and they have to start again.
 import asyncio
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from typing import Any, TypeVar, get_args, get_type_hints
+from typing import Any, get_args, get_type_hints
 
 from flamenco_p2p.farm.events import Event
 
 STREAM_LIMIT = 10_000
-
-SomeEvents = TypeVar("SomeEvents", bound=Event)
 
 
 class EventStream:
@@ -67,7 +65,7 @@ class EventBus:
         }
         self._streams: set[EventStream] = set()
 
-    def subscribe(self, listener: Callable[[SomeEvents], None]) -> None:
+    def subscribe[SomeEvents: Event](self, listener: Callable[[SomeEvents], None]) -> None:
         """It gets the events that its parameter `event` accepts, else all. It must not raise."""
         accepted = get_type_hints(listener).get("event", Event)
         for kind in get_args(accepted) or (accepted,):

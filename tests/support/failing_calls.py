@@ -10,9 +10,7 @@ import platform
 import struct
 import threading
 from collections.abc import Callable
-from typing import Final, TypeVar
-
-T = TypeVar("T")
+from typing import Final
 
 FICLONE: Final = 0x40049409
 
@@ -72,7 +70,7 @@ def _fail_from_now_on(acts: tuple[str, ...], error: int) -> None:
             raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
-def where_calls_fail(acts: tuple[str, ...], error: int, do: Callable[[], T]) -> T:
+def where_calls_fail[T](acts: tuple[str, ...], error: int, do: Callable[[], T]) -> T:
     """Run `do` in a thread in which these operations fail with an error; return its result."""
     ended: list[Callable[[], T]] = []
 
@@ -91,5 +89,5 @@ def where_calls_fail(acts: tuple[str, ...], error: int, do: Callable[[], T]) -> 
     return ended[0]()
 
 
-def _raise(fault: BaseException) -> T:
+def _raise[T](fault: BaseException) -> T:
     raise fault

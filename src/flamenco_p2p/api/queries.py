@@ -7,7 +7,7 @@ whole list is returned, and the query is None. Invalid values raise `Refused`.
 from collections.abc import Mapping
 from datetime import datetime
 from enum import StrEnum
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.common.errors import Refused
@@ -20,8 +20,6 @@ from flamenco_p2p.store.reads.lists import JobOrder, JobQuery, TaskQuery
 from flamenco_p2p.wire.route import MAX_LIMIT
 
 _MAX_DIGITS: Final = 18  # Numbers of this length fit into SQLite's integers.
-
-EnumT = TypeVar("EnumT", bound=StrEnum)
 
 
 class WorkerQuery(NamedTuple):
@@ -104,7 +102,9 @@ def read_journal_query(parameters: Mapping[str, str], default_limit: int) -> Jou
     )
 
 
-def _enum_values(parameters: Mapping[str, str], name: str, kind: type[EnumT]) -> tuple[EnumT, ...]:
+def _enum_values[EnumT: StrEnum](
+    parameters: Mapping[str, str], name: str, kind: type[EnumT]
+) -> tuple[EnumT, ...]:
     texts = [text.strip() for text in parameters.get(name, "").split(",") if text.strip()]
     for text in texts:
         if text not in list(kind):

@@ -5,7 +5,7 @@ import base64
 import ipaddress
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from aiohttp import web
 from msgspec import Struct
@@ -57,7 +57,6 @@ if TYPE_CHECKING:
     from flamenco_p2p.wire.farm_info import Meeting
     from flamenco_p2p.worker.service import WorkerService
 
-T = TypeVar("T")
 
 MAX_JSON_BYTES = 256 * 1024
 CHUNK_BYTES = 64 * 1024
@@ -266,7 +265,7 @@ def empty_response(status: int = 204) -> web.Response:
     return web.Response(status=status)
 
 
-async def read_record(request: web.Request, type: type[T], what: str) -> T:
+async def read_record[T](request: web.Request, type: type[T], what: str) -> T:
     """Decode a JSON body as `type`. Error messages call the body `what`. Raises `Refused`."""
     return decode(await read_json(request), type, what)
 

@@ -4,7 +4,7 @@ import asyncio
 from collections import defaultdict
 from collections.abc import AsyncIterable, AsyncIterator, Awaitable, Callable, Hashable, Mapping
 from contextlib import suppress
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 import msgspec
 from aiohttp import hdrs, web
@@ -14,8 +14,6 @@ from flamenco_p2p import clock
 from flamenco_p2p.api.request_context import CHUNK_BYTES, empty_response
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.wire.json import encode
-
-T = TypeVar("T")
 
 EVENT_STREAM_TYPE: Final = "text/event-stream"
 
@@ -122,7 +120,7 @@ async def send_chunks(
         disconnect(request)
 
 
-class ResponseCache(Generic[T]):
+class ResponseCache[T]:
     """Caches computed responses until they expire.
 
     Each cache key has a lock. These locks are never removed, as there are only a few keys.

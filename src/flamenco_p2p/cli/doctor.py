@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from datetime import datetime
 from pathlib import Path
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 from urllib.parse import urlsplit
 
 import click
@@ -73,7 +73,6 @@ MAX_PEERS: Final = 50  # enough to show a problem of the network
 MAX_CONCURRENT: Final = 10
 _LONG_PAGE: Final = "/web/app.js"  # every node serves it, also to strangers
 _LONG_REQUEST_BYTES: Final = 7000  # a node accepts headers of up to 8 kB
-T = TypeVar("T")
 
 LISTEN_S: Final = 2.0
 _MDNS_GROUP: Final = "224.0.0.251"
@@ -411,7 +410,7 @@ async def _unreachable_addresses(interfaces: Sequence[Interface], port: int) -> 
     return tuple(unreachable)
 
 
-async def _answer_or_error(request: Awaitable[T]) -> T | _NoAnswer:
+async def _answer_or_error[T](request: Awaitable[T]) -> T | _NoAnswer:
     try:
         async with asyncio.timeout(ANSWER_TIMEOUT_S):
             return await request

@@ -6,7 +6,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
-from typing import Concatenate, Final, ParamSpec, TypeVar, Unpack
+from typing import Concatenate, Final, Unpack
 
 from flamenco_p2p import routes
 from flamenco_p2p.cli.output import exit_if_json, print_note
@@ -23,21 +23,20 @@ from flamenco_p2p.wire.route import Query, Route
 from flamenco_p2p.wire.tasks import TaskSummary
 from flamenco_p2p.wire.workers import Worker
 
-P = ParamSpec("P")
-T = TypeVar("T")
-B = TypeVar("B")
-Request = Callable[Concatenate[FarmClient, P], Awaitable[T]]
+type Request[**P, T] = Callable[Concatenate[FarmClient, P], Awaitable[T]]
 
 _JOB_PART_LENGTH: Final = 30  # characters that a task's id has in common with its job's
 _ID_LENGTH: Final = 36
 _NAMES_AT_ONCE: Final = 500
 
 
-def call_farm(request: Request[P, T], /, *args: P.args, **more: P.kwargs) -> T:
+def call_farm[**P, T](request: Request[P, T], /, *args: P.args, **more: P.kwargs) -> T:
     return call_node(target_node(), request, *args, **more)
 
 
-def call_node(node: TargetNode, request: Request[P, T], /, *args: P.args, **more: P.kwargs) -> T:
+def call_node[**P, T](
+    node: TargetNode, request: Request[P, T], /, *args: P.args, **more: P.kwargs
+) -> T:
     """Call a method of `FarmClient`, or a function that takes a client first."""
 
     async def connect_and_request() -> T:
@@ -47,11 +46,13 @@ def call_node(node: TargetNode, request: Request[P, T], /, *args: P.args, **more
     return asyncio.run(connect_and_request())
 
 
-def call(route: Route[B, T], *ids: str, body: B | None = None, **more: Unpack[CallOptions]) -> T:
+def call[B, T](
+    route: Route[B, T], *ids: str, body: B | None = None, **more: Unpack[CallOptions]
+) -> T:
     return call_farm(lambda farm: farm.call(route, *ids, body=body, **more))
 
 
-def call_for_result(
+def call_for_result[B, T](
     route: Route[B, T], *ids: str, body: B | None = None, **more: Unpack[CallOptions]
 ) -> T:
     """As `call`; with `--json`, print the answer and end the command."""
@@ -67,18 +68,20 @@ def warn_if_disconnected(consequence: str) -> None:
             print_note(f"{sentence} {consequence}")
 
 
-def as_result(answer: object, record: type[T]) -> T:
+def as_result[T](answer: object, record: type[T]) -> T:
     """Return plain JSON as a record; with `--json`, print it and end the command."""
     exit_if_json(answer)
     return as_record(answer, record)
 
 
-def select(items: Iterable[AnyJson], record: type[T], fits: Callable[[T], object]) -> list[AnyJson]:
+def select[T](
+    items: Iterable[AnyJson], record: type[T], fits: Callable[[T], object]
+) -> list[AnyJson]:
     """Filter plain JSON by a condition on its records."""
     return [one for one in items if fits(as_record(one, record))]
 
 
-def given(options: Mapping[str, T | None]) -> dict[str, T]:
+def given[T](options: Mapping[str, T | None]) -> dict[str, T]:
     return {name: value for name, value in options.items() if value is not None}
 
 

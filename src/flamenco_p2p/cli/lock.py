@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 import click
 
@@ -27,7 +27,6 @@ _POLL_S: Final = 0.25
 _PLAIN_LINK: Final = "Whoever has it, or records the traffic of this network, can use it."
 
 _Entry = wire.ShownMachine | wire.ShownWorker | wire.JoinRequest | wire.ShownLink
-Named = TypeVar("Named", bound=_Entry)
 
 
 @click.command()
@@ -278,7 +277,7 @@ def _locked_access() -> wire.FarmAccess:
     return state
 
 
-def _find(text: str | None, candidates: Sequence[Named], noun: str) -> Named:
+def _find[Named: _Entry](text: str | None, candidates: Sequence[Named], noun: str) -> Named:
     """Return the one with this name, fingerprint or beginning of an id. Raises `Refused`."""
     matches = _matches(text, candidates)
     if len(matches) == 1:
@@ -289,7 +288,7 @@ def _find(text: str | None, candidates: Sequence[Named], noun: str) -> Named:
     raise Refused(f"There are several: {listed}.", remedy="Give the id of one.")
 
 
-def _matches(text: str | None, candidates: Sequence[Named]) -> list[Named]:
+def _matches[Named: _Entry](text: str | None, candidates: Sequence[Named]) -> list[Named]:
     if text is None:
         return [*candidates]
     names = {normalize_name(text), text.upper()}

@@ -5,13 +5,13 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import fields
 from functools import wraps
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.cli.farm_requests import Request, call_farm, call_node
-from flamenco_p2p.cli.target import Command, json_option, node_options, target_node_in
+from flamenco_p2p.cli.target import json_option, node_options, target_node_in
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.library.lookup import TypedConditions, find_job, fold_sets
@@ -20,8 +20,6 @@ from flamenco_p2p.wire.configuration import ShownSetting, ShownVariable
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.workers import WorkerSummary
-
-T = TypeVar("T")
 
 yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 
@@ -68,7 +66,7 @@ class PathOnAnyDrive(click.Path):
         return asyncio.run(drives.run(value, super().convert, value, param, ctx))
 
 
-def farm_options(command: Command) -> Command:
+def farm_options[Command: Callable[..., Any]](command: Command) -> Command:
     return json_option(node_options(command))
 
 
@@ -128,7 +126,7 @@ def complete_variable(context: click.Context, _: click.Parameter, start: str) ->
     return _matches((one.name for one in variables), start)
 
 
-def _request(context: click.Context, request: Request[[], object], record: type[T]) -> T | None:
+def _request[T](context: click.Context, request: Request[[], object], record: type[T]) -> T | None:
     """Return the node's answer; None after an error, because completion must not print any."""
     try:
         return as_record(call_node(target_node_in(context), request), record)

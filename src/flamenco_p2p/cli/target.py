@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 
@@ -14,8 +14,6 @@ from flamenco_p2p.library.target import TargetNode, local_node_token
 __all__ = ["TargetNode", "local_node_token"]  # commands import them with the options
 
 _CONTEXT_KEY_PREFIX: Final = "flamenco_p2p."
-
-Command = TypeVar("Command", bound=Callable[..., Any])
 
 
 def _store_option(context: click.Context, parameter: click.Parameter, value: Any) -> None:
@@ -45,7 +43,7 @@ json_option = _stored_option(
 )
 
 
-def node_options(command: Command) -> Command:
+def node_options[Command: Callable[..., Any]](command: Command) -> Command:
     return manager_option()(data_dir_option()(command))
 
 

@@ -1,17 +1,16 @@
 """Call the routes of a node, as they are declared."""
 
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping
-from typing import Any, Final, Generic, Self, TypedDict, TypeVar, Unpack, cast, get_args
+from typing import Any, Final, Self, TypedDict, Unpack, cast, get_args
 
 import msgspec
 
 from flamenco_p2p.client.connection import Answer, Connection, as_json
 from flamenco_p2p.client.errors import StrangeAnswer
 from flamenco_p2p.wire.older_nodes import parse_answer
-from flamenco_p2p.wire.route import BodyT, Media, Query, Route, annotation_of
+from flamenco_p2p.wire.route import Media, Query, Route, annotation_of
 
 AnyJson = dict[str, Any]
-T = TypeVar("T")
 
 AS_OF_NOW: Final = {"Cache-Control": "no-cache"}
 """Makes every node answer with the latest changes, such as the last results of a job."""
@@ -26,7 +25,7 @@ class CallOptions(TypedDict, total=False):
     limit_s: float  # instead of the route's
 
 
-class Reply(msgspec.Struct, Generic[T], frozen=True):
+class Reply[T](msgspec.Struct, frozen=True):
     """The answer of a route. Reading it may raise `StrangeAnswer`."""
 
     route: Route[Any, T]
@@ -67,7 +66,7 @@ class BaseClient:
     async def __aexit__(self, *error: object) -> None:
         await self._node.__aexit__(*error)
 
-    async def call(
+    async def call[BodyT, T](
         self,
         route: Route[BodyT, T],
         *ids: str | int,
@@ -80,7 +79,7 @@ class BaseClient:
         """
         return (await self.send(route, *ids, body=body, **options)).record
 
-    async def pages(
+    async def pages[T](
         self, route: Route[None, T], *ids: str, **options: Unpack[CallOptions]
     ) -> AsyncGenerator[Reply[T]]:
         """Yield the pages of a route whose answer names the `next` one."""
@@ -90,7 +89,7 @@ class BaseClient:
                 return
             options["query"] = {**(options.get("query") or {}), "after": after}
 
-    async def send(
+    async def send[T](
         self,
         route: Route[Any, T],
         *ids: str | int,
@@ -128,7 +127,7 @@ def as_user(token: str) -> dict[str, str]:
     return {"Authorization": f"Bearer {token}"}
 
 
-def as_record(plain: object, wanted: type[T]) -> T:
+def as_record[T](plain: object, wanted: type[T]) -> T:
     """Return plain or raw JSON from a node, such as an event, as a record."""
     try:
         return parse_answer(as_json(plain), wanted)

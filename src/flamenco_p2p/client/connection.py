@@ -5,7 +5,7 @@ import ssl
 from base64 import b64encode
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 from urllib.parse import quote
 
 import aiohttp
@@ -33,8 +33,6 @@ from flamenco_p2p.wire.route import USUAL_LIMIT_S
 _CONNECT_LIMIT_S: Final = 5.0
 _SILENCE_LIMIT_S: Final = 60.0  # for streams; a node sends something at least every 30 s
 _USE_HTTP: Final = "Write the address with http://, unless a proxy adds HTTPS."
-
-T = TypeVar("T")
 
 
 def node_url(text: str) -> str:
@@ -64,7 +62,7 @@ class Answer(Struct, frozen=True):
     headers: Mapping[str, str]
     body: bytes
 
-    def read_as(self, wanted: type[T]) -> T:
+    def read_as[T](self, wanted: type[T]) -> T:
         """Decode the JSON body. Raises `StrangeAnswer`."""
         try:
             return msgspec.json.decode(self.body, type=wanted)

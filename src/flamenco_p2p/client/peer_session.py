@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
-from typing import Any, Final, Self, TypeVar, cast
+from typing import Any, Final, Self, cast
 
 import aiohttp
 import msgspec
@@ -13,13 +13,11 @@ from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer,
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
-from flamenco_p2p.wire.route import BodyT, Route
+from flamenco_p2p.wire.route import Route
 
 SILENCE_S: Final = 10.0
 CONNECT_S: Final = 2.0
 READ_BYTES: Final = 512 * 1024
-
-T = TypeVar("T")
 
 
 class PeerSession:
@@ -64,7 +62,7 @@ class PeerSession:
                     raise FarmSaid(response.status, f"Status {response.status} from {url}.")
                 yield response
 
-    async def call(
+    async def call[BodyT, T](
         self, url: str, route: Route[BodyT, T], *ids: str, body: BodyT | None = None, **more: Any
     ) -> T:
         """Call a JSON route of the member at `url`. Raises as `decoded` does.
@@ -77,7 +75,9 @@ class PeerSession:
         decode = msgspec.json.Decoder(wanted).decode if wanted else lambda _: None
         return cast("T", await self.decoded(decode, route.method, url + route.url(*ids), **more))
 
-    async def decoded(self, decode: Callable[[bytes], T], method: str, url: str, **more: Any) -> T:
+    async def decoded[T](
+        self, decode: Callable[[bytes], T], method: str, url: str, **more: Any
+    ) -> T:
         """Return the whole answer to `asked`, decoded. Raises `StrangeAnswer`, too."""
         async with self.asked(method, url, **more) as response:
             body = await response.read()

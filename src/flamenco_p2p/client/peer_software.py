@@ -1,7 +1,5 @@
 """Ask other members of the farm about their programs. All functions raise `FarmError`."""
 
-from typing import TypeVar
-
 from flamenco_p2p import routes
 from flamenco_p2p.client.errors import StrangeAnswer
 from flamenco_p2p.client.peer_session import PeerSession
@@ -9,8 +7,6 @@ from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm import software as records
 from flamenco_p2p.farm.files import Blob, parse_blob
 from flamenco_p2p.farm.software import MachineSoftware, PortableProgram, UpdateOrder
-
-T = TypeVar("T")  # a released name
 
 
 async def ask_for_software(session: PeerSession, url: str) -> MachineSoftware:

@@ -7,7 +7,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from http import HTTPStatus
-from typing import Final, TypeVar
+from typing import Final
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.connection import Answer, Connection
@@ -25,8 +25,6 @@ ANSWER_S: Final = 4.0
 HANDSHAKE_S: Final = 6.0
 JOIN_S: Final = 40.0
 _LOOK_EVERY_S: Final = 0.05
-
-T = TypeVar("T")
 
 
 async def join_by_address(membership: Membership, named: Address) -> Meeting:
@@ -172,7 +170,7 @@ def _why_not_connected(membership: Membership, at: Address, answer: Answer) -> C
     )
 
 
-async def _wait_for(look: Callable[[], T], limit_s: float) -> T:
+async def _wait_for[T](look: Callable[[], T], limit_s: float) -> T:
     """Call `look` until its result is true or the time is over; return the last result."""
     until_s = clock.steady_s() + limit_s
     while not (result := look()) and clock.steady_s() < until_s:  # noqa: ASYNC110 -- rare and short

@@ -8,7 +8,7 @@ from contextlib import suppress
 from datetime import timedelta
 from pathlib import PureWindowsPath
 from types import UnionType
-from typing import Any, Final, TypeVar, get_args
+from typing import Any, Final, get_args
 from urllib.parse import urlsplit
 
 from flamenco_p2p.client.connection import node_url
@@ -21,7 +21,6 @@ _TOPICS: Final = (
 _ID: Final = r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 _PAGE: Final = r"/(app|api/v3|api/p2p|jobs|machines|settings|start|docs|get)(/.*)?$"
 
-T = TypeVar("T")
 AnyPath = str | os.PathLike[str]
 
 
@@ -69,7 +68,7 @@ def seconds(name: str, value: float | timedelta | None, default: float) -> float
     return default if number is None else number
 
 
-def require_jobs(jobs: Iterable[T], kind: type[T]) -> list[T]:
+def require_jobs[T](jobs: Iterable[T], kind: type[T]) -> list[T]:
     """Return jobs as a list. Raises `TypeError`."""
     listed = require("jobs", jobs, list if isinstance(jobs, str) else Iterable, "a list of jobs")
     return [require("Each of jobs", one, kind, "a job") for one in listed]

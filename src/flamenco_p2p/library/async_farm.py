@@ -5,7 +5,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Seque
 from contextlib import aclosing
 from datetime import timedelta
 from pathlib import Path
-from typing import Any, Generic, NamedTuple, TypeVar, Unpack
+from typing import Any, NamedTuple, Unpack
 
 import msgspec
 
@@ -22,10 +22,8 @@ from flamenco_p2p.library.members import Event, Members, all_events
 from flamenco_p2p.library.script_submission import Choices, SubmitOptions
 from flamenco_p2p.library.target import TargetNode
 
-T = TypeVar("T")
 
-
-class SubmittedFiles(NamedTuple, Generic[T]):
+class SubmittedFiles[T](NamedTuple):
     """The new jobs; and by a file's name, why it is not submitted, and why it was out of date."""
 
     jobs: list[T]
@@ -143,6 +141,6 @@ class AsyncFarm:
             async for event in events:
                 yield event
 
-    async def call(self, request: Callable[[FarmClient], Awaitable[T]]) -> T:
+    async def call[T](self, request: Callable[[FarmClient], Awaitable[T]]) -> T:
         """Use any method of `FarmClient` at a node that answers. The request may be repeated."""
         return await self._members.call(request)

@@ -21,7 +21,7 @@ from concurrent.futures import Future, wait
 from contextlib import contextmanager
 from datetime import timedelta
 from functools import wraps
-from typing import Any, Concatenate, Final, ParamSpec, TypeVar, Unpack
+from typing import Any, Concatenate, Final, Unpack
 
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.library.arguments import AnyPath, require_jobs
@@ -31,9 +31,6 @@ from flamenco_p2p.library.members import Event
 from flamenco_p2p.library.script_submission import Choices, SubmitOptions
 
 _WAKE_S: Final = 0.2  # on Windows, Ctrl+C does not interrupt a wait
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 @contextmanager
@@ -56,18 +53,18 @@ def _own_loop() -> Iterator[asyncio.AbstractEventLoop]:
             thread.join()
 
 
-def _result(future: Future[T]) -> T:
+def _result[T](future: Future[T]) -> T:
     while not wait([future], _WAKE_S).done:
         pass
     return future.result()
 
 
-def _run(call: Coroutine[Any, Any, T]) -> T:
+def _run[T](call: Coroutine[Any, Any, T]) -> T:
     with _own_loop() as loop:
         return _result(asyncio.run_coroutine_threadsafe(call, loop))
 
 
-def _iterate(items: AsyncGenerator[T]) -> Generator[T]:
+def _iterate[T](items: AsyncGenerator[T]) -> Generator[T]:
     async def next_item() -> list[T]:
         async for item in items:
             return [item]
@@ -83,7 +80,7 @@ def _iterate(items: AsyncGenerator[T]) -> Generator[T]:
             raise
 
 
-def _question(
+def _question[**P, T](
     method: Callable[Concatenate[AsyncJob, P], Coroutine[Any, Any, T]],
 ) -> Callable[Concatenate[Job, P], T]:
     """Return a method of `AsyncJob` as one of `Job`."""
@@ -99,7 +96,7 @@ def _question(
     return blocking
 
 
-def _action(
+def _action[**P](
     method: Callable[Concatenate[AsyncJob, P], Coroutine[Any, Any, AsyncJob]],
 ) -> Callable[Concatenate[Job, P], Job]:
     """Return a method of `AsyncJob` that returns the job as one of `Job`."""
@@ -227,6 +224,6 @@ class Farm:
         """
         return _iterate(self._farm.events(*topics))
 
-    def call(self, request: Callable[[FarmClient], Awaitable[T]]) -> T:
+    def call[T](self, request: Callable[[FarmClient], Awaitable[T]]) -> T:
         """Use any method of `FarmClient` at a node that answers. The request may be repeated."""
         return _run(self._farm.call(request))

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client import errors
@@ -32,9 +32,6 @@ class _Named(Protocol):
     def id(self) -> object: ...
     @property
     def name(self) -> str: ...
-
-
-N = TypeVar("N", bound=_Named)
 
 
 @asynccontextmanager
@@ -239,7 +236,7 @@ def _with_details(named: _Named) -> str:
     return f"{title(named)}, {count_noun(len(named.jobs), 'job')}, {created:%Y-%m-%d %H:%M}"
 
 
-def match_one(text: str, noun: str, candidates: Sequence[N]) -> N:
+def match_one[N: _Named](text: str, noun: str, candidates: Sequence[N]) -> N:
     """Return the candidate with this name, id or beginning of an id. Raises `Refused`."""
     spellings = {text, normalize_name(text)}
     matches = [one for one in candidates if spellings & {one.id, one.name}]

@@ -6,7 +6,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, 
 from contextlib import aclosing, asynccontextmanager, suppress
 from functools import partial
 from http import HTTPStatus
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client.base_client import as_record
@@ -31,7 +31,6 @@ _POLL_INTERVAL_S: Final = 2.0
 _TICK_S: Final = 0.25
 _MIN_PAUSE_S: Final = 0.1
 
-T = TypeVar("T")
 
 NO_NODE_NOTICE: Final = "No connection; waiting for the farm to come back. The job will continue."
 
@@ -114,7 +113,7 @@ class Members:
         async with (await self.answering()).connect() as farm:
             yield farm
 
-    async def call(
+    async def call[T](
         self, request: Callable[[FarmClient], Awaitable[T]], *, patience_s: float | None = None
     ) -> T:
         """Send a request that may be repeated, to whichever node answers. Raises `FarmError`."""
@@ -125,7 +124,7 @@ class Members:
 
         return await self.repeat(send, patience_s=patience_s)
 
-    async def repeat(
+    async def repeat[T](
         self, step: Callable[[], Awaitable[T]], *, patience_s: float | None = None
     ) -> T:
         """Repeat a step while it fails for want of a node or a manager. Raises `FarmError`."""

@@ -16,7 +16,6 @@ from typing import (
     Protocol,
     SupportsIndex,
     TypedDict,
-    TypeVar,
     cast,
     get_args,
     runtime_checkable,
@@ -71,7 +70,6 @@ _KINDS: Final[Mapping[str, tuple[type | UnionType, str]]] = {
 
 Frames = str | SupportsIndex | Iterable[SupportsIndex]
 Choices = Mapping[str, str | Iterable[OverrideValue]]
-T = TypeVar("T")
 
 
 @runtime_checkable
@@ -193,7 +191,7 @@ class _AnyMember(Submitter):
         """Prefer the named node: only this machine's own delivers the frames."""
         return await self._members.answering(named_first=True)
 
-    async def call(self, request: Callable[[FarmClient], Awaitable[T]]) -> T:
+    async def call[T](self, request: Callable[[FarmClient], Awaitable[T]]) -> T:
         return await self._members.call(request)
 
     async def send_job(self, job: dict[str, Any]) -> dict[str, Any]:

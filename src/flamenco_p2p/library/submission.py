@@ -11,7 +11,6 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 from msgspec import UNSET, Raw, structs
@@ -52,8 +51,6 @@ from flamenco_p2p.wire.submissions import (
 )
 
 log = logging.getLogger("flamenco_p2p")
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -296,7 +293,7 @@ class Submitter:
         """Return the node that takes the job's files."""
         return self.target
 
-    async def call(self, request: Callable[[FarmClient], Awaitable[T]]) -> T:
+    async def call[T](self, request: Callable[[FarmClient], Awaitable[T]]) -> T:
         async with connected_node(self.target) as farm:
             return await request(farm)
 

@@ -1,12 +1,11 @@
 """Follow the edges of a graph, such as the dependencies of tasks, jobs or data-blocks."""
 
 from collections.abc import Callable, Hashable, Iterable
-from typing import TypeVar
-
-Node = TypeVar("Node", bound=Hashable)
 
 
-def reachable(first: Iterable[Node], following: Callable[[Node], Iterable[Node]]) -> list[Node]:
+def reachable[Node: Hashable](
+    first: Iterable[Node], following: Callable[[Node], Iterable[Node]]
+) -> list[Node]:
     """Return the nodes in `first` and all that can be reached from them, the nearest first."""
     found = list(dict.fromkeys(first))
     seen = set(found)

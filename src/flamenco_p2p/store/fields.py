@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from enum import Enum, StrEnum, auto
 from functools import cache
 from operator import itemgetter
-from typing import Any, ClassVar, Final, Generic, NamedTuple, TypeVar, cast
+from typing import Any, ClassVar, Final, NamedTuple, cast
 
 from msgspec import json
 
@@ -20,9 +20,7 @@ added only when the level rises, so that an older version can still open the fil
 or as a snapshot.
 """
 
-T = TypeVar("T")
 Pick = Callable[[Mapping[str, Any]], tuple[Any, ...]]
-EnumT = TypeVar("EnumT", bound=StrEnum)
 
 
 class Clock(Enum):
@@ -40,7 +38,7 @@ class Clock(Enum):
 
 
 @dataclass(frozen=True)
-class Kind(Generic[T]):
+class Kind[T]:
     """How values of one Python type are stored in a column.
 
     `default` is given in the stored form. The column allows NULL only if its default is None.
@@ -72,19 +70,19 @@ WORDS: Final = Kind[tuple[str, ...]](
 )
 
 
-def optional(kind: Kind[T]) -> Kind[T | None]:
+def optional[T](kind: Kind[T]) -> Kind[T | None]:
     return cast("Kind[T | None]", replace(kind, default=None))
 
 
-def choice(enum: type[EnumT]) -> Kind[EnumT]:
+def choice[EnumT: StrEnum](enum: type[EnumT]) -> Kind[EnumT]:
     return Kind("TEXT", "", {one.value: one for one in enum}.__getitem__, str)
 
 
-def json_blob(type_: type[T]) -> Kind[T]:
+def json_blob[T](type_: type[T]) -> Kind[T]:
     return Kind("BLOB", b"", json.Decoder(type_).decode, json.encode)
 
 
-def json_text(type_: Any, empty: T) -> Kind[T]:
+def json_text[T](type_: Any, empty: T) -> Kind[T]:
     """Return a kind of column that stores the value `empty` as "", and all others as JSON."""
     decode = json.Decoder(type_).decode
     return Kind(
@@ -141,20 +139,20 @@ class Group:
 
     rule: MergeRule
 
-    def field(self, kind: Kind[T], *, level: int = FIRST_LEVEL, column: str = "") -> T:
+    def field[T](self, kind: Kind[T], *, level: int = FIRST_LEVEL, column: str = "") -> T:
         return cast("T", Field(kind, Role.MERGED, self, level, column))
 
 
-def key(kind: Kind[T], *, column: str = "") -> T:
+def key[T](kind: Kind[T], *, column: str = "") -> T:
     return cast("T", Field(kind, Role.KEY, column=column))
 
 
-def merged(kind: Kind[T], rule: MergeRule, *, level: int = FIRST_LEVEL) -> T:
+def merged[T](kind: Kind[T], rule: MergeRule, *, level: int = FIRST_LEVEL) -> T:
     """Declare a field that `rule` merges independently of the row's other fields."""
     return Group(rule).field(kind, level=level)
 
 
-def joined(kind: Kind[T], join: Callable[[T, T], T], *, level: int) -> T:
+def joined[T](kind: Kind[T], join: Callable[[T, T], T], *, level: int) -> T:
     """Declare a field whose two values a merge combines with the function `join`."""
 
     def rule(a: Row, b: Row) -> Row:
@@ -163,18 +161,18 @@ def joined(kind: Kind[T], join: Callable[[T, T], T], *, level: int) -> T:
     return merged(kind, rule, level=level)
 
 
-def register(
+def register[T](
     kind: Kind[T], *, level: int = FIRST_LEVEL, column: str = "", group: Group | None = None
 ) -> T:
     """Declare a value that people set. A merge keeps the one that was set last."""
     return cast("T", Field(kind, Role.REGISTER, group or Group(greatest), level, column))
 
 
-def unmerged(kind: Kind[T], *, column: str = "") -> T:
+def unmerged[T](kind: Kind[T], *, column: str = "") -> T:
     return cast("T", Field(kind, Role.UNMERGED, column=column))
 
 
-def derived(kind: Kind[T], *, level: int = FIRST_LEVEL) -> T:
+def derived[T](kind: Kind[T], *, level: int = FIRST_LEVEL) -> T:
     return cast("T", Field(kind, Role.DERIVED, level=level))
 
 

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from functools import cached_property
 from itertools import compress
 from operator import is_not, itemgetter
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 
 from msgspec import Struct, UnsetType, structs
 
@@ -65,8 +65,6 @@ TASK_DEFINITION: Final = (
 _SET_BY_SQL: Final = ("away", "counted")
 _TASK_CHANGES: Final = tuple(sorted(schema.Tasks.FIELDS.keys() - {*TASK_DEFINITION, *_SET_BY_SQL}))
 
-RecordT = TypeVar("RecordT", bound=Struct)
-
 
 def level_of(db: sqlite3.Connection) -> int:
     return int(db.execute("PRAGMA user_version").fetchone()[0])
@@ -118,7 +116,7 @@ class LoadedRow(Table):
     def write(self, db: sqlite3.Connection, names: tuple[str, ...]) -> None:
         execute(db, statement(self.TABLE, self.level, names), vars(self))
 
-    def _record(self, kind: type[RecordT], **others: object) -> RecordT:
+    def _record[RecordT: Struct](self, kind: type[RecordT], **others: object) -> RecordT:
         """Build a `kind` from `others`, and from the row's fields of the same names."""
         values = vars(self)
         for name in shared_fields(self.TABLE, kind.__struct_fields__):

@@ -15,7 +15,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 from threading import Lock
-from typing import IO, Final, TypeVar
+from typing import IO, Final
 from uuid import uuid4
 
 import msgspec
@@ -32,8 +32,6 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.background import run_together
 from flamenco_p2p.system.disk import PIECE_BYTES
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
-
-T = TypeVar("T")
 
 AT_ONCE: Final = 4
 CHUNK_FILES: Final = 64

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -46,7 +46,6 @@ AskNode = Callable[[dict[str, Any]], Awaitable[bytes]]
 
 IDLE_S: Final = 300.0
 
-T = TypeVar("T")
 
 _POLL_S: Final = 0.02
 _ANSWER: Final = "answer.json"
@@ -229,13 +228,13 @@ class OpenScene:
             )
         return answer
 
-    async def _ask_node(self, request: SceneQuestion, kind: type[T]) -> T | None:
+    async def _ask_node[T](self, request: SceneQuestion, kind: type[T]) -> T | None:
         if self.ask_node is not None and self.process is None:
             with suppress(msgspec.DecodeError):
                 return msgspec.json.decode(await self.ask_node({**request}), type=kind)
         return None
 
-    async def _ask_blender(
+    async def _ask_blender[T](
         self, request: SceneQuestion, kind: type[T], idle_s: float,
         on_wait: Callable[[float], None],
     ) -> T:  # fmt: skip

@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from msgspec import Struct, structs
@@ -35,8 +35,6 @@ from flamenco_p2p.submit.profile_files import colour_sources
 from flamenco_p2p.system.disk import read_json, write_quickly
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.submissions import Recipe, SubmissionWanted
-
-T = TypeVar("T")
 
 # This folder is in a node's data folder. Without a node, it is among the user's caches.
 FOLDER: Final = "job-sources"

@@ -2,16 +2,13 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
-from typing import TypeVar
 
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.common.jobs.following import Retry
 
-T = TypeVar("T")
 
-
-async def retry_while_unavailable(
+async def retry_while_unavailable[T](
     request: Callable[[], Awaitable[T]],
     on_retry: Callable[[str], None],
     pauses_s: Iterable[float] = (0.5, 1.0, 2.0, 4.0, 8.0),

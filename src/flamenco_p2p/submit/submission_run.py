@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import chain, repeat
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from msgspec import UNSET, Struct, structs
@@ -80,8 +80,6 @@ SCAN_TRIES: Final = 5
 # After this time, the artist may have solved the problems that an early scan has found.
 PROBLEMS_LAST_S: Final = 10.0
 _COMPARING: Final = "Finding the changed frames …"
-
-T = TypeVar("T")
 
 
 @dataclass(eq=False)
@@ -354,7 +352,7 @@ class SubmissionRun:
                 await self._retry(lambda: farm.delete_job(job_id))
         return job_id
 
-    async def _retry(self, request: Callable[[], Awaitable[T]]) -> T:
+    async def _retry[T](self, request: Callable[[], Awaitable[T]]) -> T:
         def show(why: str) -> None:
             self._set_state(self.state, why if self.state == "submitting" else "")
 

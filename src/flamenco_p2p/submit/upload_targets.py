@@ -10,7 +10,7 @@ import tempfile
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from flamenco_p2p import clock
 from flamenco_p2p.client.farm_client import FarmClient
@@ -23,8 +23,6 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import PIECE_BYTES
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile, encode_manifest
 from flamenco_p2p.wire.files.uploads import to_blobs
-
-T = TypeVar("T")
 
 CANCEL_CHECK_S: Final = 0.5  # A cancelled upload is noticed within this time.
 
@@ -123,7 +121,7 @@ class RemoteUploadTarget:
             raise
         return blob
 
-    def _run_on_loop(
+    def _run_on_loop[T](
         self, request: Coroutine[Any, Any, T], on_progress: Callable[[int], None] = lambda _: None
     ) -> T:
         """Run a request on the event loop; an exception of `on_progress` cancels it."""

@@ -7,7 +7,6 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Itera
 from concurrent.futures import Executor
 from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from flamenco_p2p import clock
 from flamenco_p2p.common.errors import FarmError, NotManager
@@ -15,7 +14,6 @@ from flamenco_p2p.farm.error_groups import single_error
 
 log = logging.getLogger(__name__)
 
-T = TypeVar("T")
 
 _QUIET_S = 3600.0
 
@@ -89,7 +87,7 @@ async def repeat(
             wake.clear()
 
 
-async def run_cancellable(
+async def run_cancellable[T](
     threads: Executor, act: Callable[[], T], give_up: Callable[[], None]
 ) -> T:
     """Run `act` in a thread. If cancelled, call `give_up`, which must make `act` end soon.

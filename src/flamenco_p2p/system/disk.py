@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 from string import ascii_uppercase
-from typing import IO, Final, TypeVar
+from typing import IO, Final
 
 import msgspec
 import psutil
@@ -32,7 +32,6 @@ from flamenco_p2p.rules.files.network_filesystems import Mount
 
 log = logging.getLogger(__name__)
 
-T = TypeVar("T")
 
 SQLITE_SUFFIXES = ("-wal", "-shm")
 
@@ -147,7 +146,7 @@ def write_quickly(path: Path, content: bytes, *, private: bool = False) -> None:
     replace(part, path)
 
 
-def read_json(path: Path, kind: type[T], *, warns: bool = False) -> T | None:
+def read_json[T](path: Path, kind: type[T], *, warns: bool = False) -> T | None:
     """Return the content of a small file; None if it is missing, unreadable or not of this kind."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=kind)

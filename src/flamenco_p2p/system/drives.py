@@ -17,15 +17,12 @@ from contextlib import suppress
 from contextvars import ContextVar, copy_context
 from pathlib import Path
 from threading import Thread
-from typing import Any, Final, Generic, TypeVar, TypeVarTuple
+from typing import Any, Final
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm.files import ReturnCause, StorageUnfit
 from flamenco_p2p.system.errors import MACOS_FILE_SETTINGS
 from flamenco_p2p.system.tools import runs_on
-
-T = TypeVar("T")
-Ts = TypeVarTuple("Ts")
 
 AT_ONCE: Final = 8  # calls for one place
 ANSWER_S: Final = 3.0  # for the question; commands are to answer within five seconds
@@ -57,7 +54,7 @@ class NoThread(NotAnswering):
 
 
 class OwnThreads(Executor):
-    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
+    def submit[T](self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         future = Future[T]()
 
         def work() -> None:
@@ -74,7 +71,7 @@ class OwnThreads(Executor):
         return future
 
 
-class _Call(Generic[T]):
+class _Call[T]:
     """Starts at once. `asking`: the folder whose drive it asks; None once the action has begun."""
 
     def __init__(self, path: Path, action: Callable[[], T], step_s: float = STEP_S) -> None:
@@ -123,7 +120,7 @@ _calls: Final[set[_Call[Any]]] = set()  # of the process: their threads may outl
 _current: Final = ContextVar[_Call[Any] | None]("call", default=None)
 
 
-def _try_call(
+def _try_call[T](
     path: Path, action: Callable[[], T], step_s: float = STEP_S, due_s: float = math.inf
 ) -> _Call[T] | None:
     """Start a call. Without a thread, return None until `due_s`, and then raise `NoThread`."""
@@ -167,14 +164,14 @@ def progress(path: str | bytes | Path = "") -> None:
             raise NotAnswering(call.path)
 
 
-def each(items: Iterable[T]) -> Iterator[T]:
+def each[T](items: Iterable[T]) -> Iterator[T]:
     """Yield items, with `progress` before each."""
     for item in items:
         progress()
         yield item
 
 
-async def run(
+async def run[*Ts, T](
     path: str | Path, action: Callable[[*Ts], T], *args: *Ts, step_s: float = STEP_S,
     patience_s: float = 0.0,
 ) -> T:  # fmt: skip
@@ -217,7 +214,7 @@ async def run(
                 one.abandon()
 
 
-async def wait(path: str | Path, action: Callable[[*Ts], T], *args: *Ts) -> T:
+async def wait[*Ts, T](path: str | Path, action: Callable[[*Ts], T], *args: *Ts) -> T:
     """As `run`, for as long as it takes."""
     return await run(path, action, *args, step_s=math.inf, patience_s=math.inf)
 

@@ -10,17 +10,15 @@ import socket
 import sys
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final, Generic, Self, TypeVar
+from typing import Final, Self
 
 from flamenco_p2p import clock
-
-T = TypeVar("T")
 
 MAX_AGE_S: Final = 60.0  # a sandbox may offer the socket, but announce nothing
 _LINKS_AND_ADDRESSES: Final = 0x1 | 0x10 | 0x100  # RTMGRP_LINK, _IPV4_IFADDR and _IPV6_IFADDR
 
 
-class InterfaceCache(Generic[T]):
+class InterfaceCache[T]:
     """Keeps the result of `read`, a blocking function of the interfaces; for `with`.
 
     It serves one task.

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, ExitStack, suppress
 from functools import partial
 from pathlib import Path
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 from uuid import NAMESPACE_OID, uuid5
 
 from msgspec.structs import replace
@@ -45,8 +45,6 @@ from flamenco_p2p.transfers.folder_frames import FolderFrames
 from flamenco_p2p.transfers.shared_storage import SharedStorage
 from flamenco_p2p.transfers.stalls import Transfer
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
-
-T = TypeVar("T")
 
 FIRST_REPORT_S: Final = 2.0
 RANGE_TIMEOUT_S: Final = 5.0
@@ -132,7 +130,7 @@ class LocalTaskFiles(TransferPart):
             self._holds.setdefault(request.attempt, ExitStack()).push(stack.pop_all())
         return folders
 
-    async def _write(self, action: Callable[[], T], sizes: Callable[[], Iterable[int]]) -> T:
+    async def _write[T](self, action: Callable[[], T], sizes: Callable[[], Iterable[int]]) -> T:
         """Run an action that may copy files. If the disk is full, make room and run it again.
 
         `sizes` returns the sizes of these files. They take no space if the disk can link them.

@@ -2,14 +2,12 @@
 
 import re
 from datetime import UTC, datetime, timedelta
-from typing import Annotated, Final, TypeVar
+from typing import Annotated, Final
 
 import msgspec
 
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.common.text import UndecodableText, strip_byte_order_mark, truncate
-
-T = TypeVar("T")
 
 Timestamp = Annotated[str, msgspec.Meta(extra_json_schema={"format": "date-time"})]
 """An instant as `rfc3339` writes it."""
@@ -42,7 +40,7 @@ class BadBody(Refused):
         super().__init__(problem, remedy=remedy)
 
 
-def decode(body: bytes, type: type[T], what: str, *, is_part: bool = False) -> T:
+def decode[T](body: bytes, type: type[T], what: str, *, is_part: bool = False) -> T:
     """Return `body` as a `type`; errors call the body `what`, such as "job".
 
     An integer may be written as 5.0. Properties that `type` does not have are ignored. With

@@ -5,7 +5,7 @@ from contextlib import suppress
 from enum import StrEnum
 from functools import cache
 from types import NoneType, UnionType
-from typing import Annotated, Any, Final, Literal, TypeVar, Union, cast, get_args, get_origin
+from typing import Annotated, Any, Final, Literal, Union, cast, get_args, get_origin
 
 import msgspec
 
@@ -17,11 +17,10 @@ _NO_NAME: Final = b'"There is no setting '
 _REMOVED: Final = "This machine was removed from the farm."
 _UPDATE: Final = "Update flamenco-p2p on"
 
-T = TypeVar("T")
 _fields = cache(msgspec.structs.fields)
 
 
-def parse_answer(body: bytes | msgspec.Raw, wanted: type[T]) -> T:
+def parse_answer[T](body: bytes | msgspec.Raw, wanted: type[T]) -> T:
     """Return JSON from a node of any version, or from Flamenco's manager, as a record.
 
     Unknown fields are ignored. A missing or null field gets its default, or else an empty value:

@@ -5,15 +5,13 @@ from collections.abc import Mapping
 from enum import Enum, auto
 from functools import cached_property
 from types import NoneType, UnionType
-from typing import Annotated, Any, Final, Generic, NamedTuple, TypeVar, Union, get_args, get_origin
+from typing import Annotated, Any, Final, NamedTuple, Union, get_args, get_origin
 from urllib.parse import quote, urlencode
 
 from msgspec import Struct
 
 from flamenco_p2p.farm.lock import Role
 
-BodyT = TypeVar("BodyT")
-AnswerT = TypeVar("AnswerT")
 Query = Mapping[str, str | int | None]
 """Query parameters. True is sent as `true`; False and None are left out."""
 
@@ -82,7 +80,7 @@ class Only(Enum):
     LOCAL_USER = "this machine's user, with the node's token"
 
 
-class Route(Struct, Generic[BodyT, AnswerT], eq=False, dict=True):
+class Route[BodyT, AnswerT](Struct, eq=False, dict=True):
     """A route, declared as `Route[body, answer](…)`; None stands for no content."""
 
     method: str

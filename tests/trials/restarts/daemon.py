@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
 from random import Random
-from typing import Any, TypeVar
+from typing import Any
 
 from tests.bench.callers import PretendedWorker, Submitter
 from tests.bench.http import Failed as BadAnswer
@@ -22,8 +22,6 @@ TASKS_PER_JOB = 40
 RETRY_S = 0.02  # while the node restarts
 STUCK_AFTER_S = 60.0
 LONG_POLL_S = 1
-
-T = TypeVar("T")
 
 
 class Failed(Exception):
@@ -83,7 +81,7 @@ async def _wait_until_completed(records: ClientRecords) -> None:
             raise Failed(f"stuck: {done} of {records.total} tasks are completed") from None
 
 
-async def _retry(request: Callable[[], Awaitable[T]]) -> T:
+async def _retry[T](request: Callable[[], Awaitable[T]]) -> T:
     """Repeat a request until there is an answer, as workers and add-ons do."""
     while True:
         try:

@@ -5,7 +5,6 @@ import shutil
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import TypeVar
 
 from flamenco_p2p.cluster.persistence.recovery import RAFT_DB, SNAPSHOT_FOLDER, RecoveredState
 from flamenco_p2p.cluster.replication.consistency_check import ConsistencyCheck
@@ -28,8 +27,6 @@ from tests.unit.store.new_tables import create_farm_tables, create_log
 
 EMPTY_SLICE = b"\x92\x90\x90"
 WITHIN_S = 60.0
-
-T = TypeVar("T")
 
 
 def node_id(number: int) -> NodeId:
@@ -70,7 +67,7 @@ class Network:
         if to in self.members:
             self.members[to].replica.receive(sender, data)
 
-    async def until(self, condition: Callable[[], T | None]) -> T:
+    async def until[T](self, condition: Callable[[], T | None]) -> T:
         """Wait until `condition` returns a value that is true, and return the value."""
         async with asyncio.timeout(WITHIN_S):
             while not (value := condition()):
@@ -284,7 +281,7 @@ def share_farm_identity(*members: Member) -> None:
         member.replica.step(e.FarmIdentity((b"the farm",), "Paper"))
 
 
-async def retry_on_leader(network: Network, act: Callable[[Member], Awaitable[T]]) -> T:
+async def retry_on_leader[T](network: Network, act: Callable[[Member], Awaitable[T]]) -> T:
     """Call `act` with the leader; retry with the next one while it is not the manager."""
     while True:
         leader = await network.leader()

@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator
 from email.errors import MessageError
 from email.header import decode_header, make_header
 from itertools import filterfalse
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 from aiohttp import web
@@ -24,8 +24,6 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.files.blobs.store import ContentMismatch
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
 from flamenco_p2p.wire.files import uploads as wire
-
-T = TypeVar("T", bound=msgspec.Struct)
 
 # A list is parsed in pieces of this size, each about a millisecond of work, with breaks in between.
 READ_BYTES: Final = 16 * 1024
@@ -88,7 +86,7 @@ async def checkout(request: web.Request, farm: Farm) -> wire.ShamanCheckoutResul
     return wire.ShamanCheckoutResult(checkoutPath=path)
 
 
-async def _read_files(
+async def _read_files[T: msgspec.Struct](
     request: web.Request, reader: wire.FileListReader[T]
 ) -> AsyncIterator[list[wire.ShamanFileSpec]]:
     """Yield the files of a list in parts, and let other requests run in between."""

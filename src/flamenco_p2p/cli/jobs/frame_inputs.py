@@ -1,7 +1,5 @@
 """`why --frame`: prints why a frame was rendered again, or all that goes into its key."""
 
-from typing import TypeVar
-
 import click
 
 from flamenco_p2p import routes
@@ -11,8 +9,6 @@ from flamenco_p2p.cli.target import local_node_token, target_node
 from flamenco_p2p.library.lookup import find_job
 from flamenco_p2p.wire.frame_explanations import FrameWanted
 from flamenco_p2p.wire.route import Route
-
-T = TypeVar("T")
 
 
 def print_explanation(job: str, frame: int) -> None:
@@ -32,6 +28,6 @@ def print_inputs(job: str, frame: int) -> None:
     click.echo(escape_controls("\n".join(_ask(routes.DUMP_FRAME_INPUTS, job, frame).lines)))
 
 
-def _ask(route: Route[FrameWanted, T], job: str, frame: int) -> T:
+def _ask[T](route: Route[FrameWanted, T], job: str, frame: int) -> T:
     found, token = call_farm(find_job, job), local_node_token(target_node()) or ""
     return call_for_result(route, found.id, body=FrameWanted(frame=frame), token=token)

@@ -19,7 +19,7 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import IO, TypeVar
+from typing import IO
 
 from msgspec import Struct, field
 
@@ -53,7 +53,6 @@ SNAPSHOT_AFTER_ENTRIES = 50_000
 MAX_LOG_FOR_SLOW_MEMBERS_BYTES = 256 * 1024 * 1024
 HASH_PAUSE_S = 0.0005
 
-T = TypeVar("T")
 WriterAnswer = e.Persisted | e.LogEntriesRead | e.RowsRead | e.LogCompacted
 
 
@@ -248,7 +247,7 @@ class DatabaseWriter:
             self._state.close()
             yield
 
-    def _retry_while_full(self, action: Callable[[], T]) -> T:
+    def _retry_while_full[T](self, action: Callable[[], T]) -> T:
         reported = False
         while True:
             try:

@@ -8,7 +8,7 @@ import hashlib
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from msgspec import Struct, structs
@@ -48,7 +48,6 @@ _NOT_SETTINGS: Final = ("_meta.version", "database", "listen", "local_manager_st
 
 Row = Mapping[str, Any]
 ExportedRow = dict[str, object]
-T = TypeVar("T")
 
 
 def row_id(row: Row) -> str:
@@ -156,7 +155,7 @@ def import_steps(job: wire.MovedJob, tasks: Sequence[wire.MovedTask]) -> list[wi
     return [*steps[:-1], structs.replace(steps[-1], task_count=len(tasks))]
 
 
-def _pages(items: Sequence[T], room: int) -> Iterator[list[T]]:
+def _pages[T](items: Sequence[T], room: int) -> Iterator[list[T]]:
     page: list[T] = []
     used = 0
     for item in items:
@@ -212,7 +211,7 @@ def _json(row: Row, column: str) -> Any:
         raise ValueError(f"the column {column} is not JSON") from None
 
 
-def _convert(fields: dict[str, Any], kind: type[T]) -> T:
+def _convert[T](fields: dict[str, Any], kind: type[T]) -> T:
     try:
         return msgspec.convert(fields, kind)
     except msgspec.ValidationError as error:

@@ -14,7 +14,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
-from typing import TypeVar
 
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.ids import JobId, TaskKey, format_id, parse_id
@@ -24,7 +23,6 @@ from flamenco_p2p.wire.files.artifacts import ArtifactPart, PartChunk, StoredPar
 
 log = logging.getLogger(__name__)
 
-T = TypeVar("T")
 
 PAGE = 500
 KEPT_FREE_BYTES = 64 * 1024**2
@@ -110,7 +108,7 @@ class SerialThread(ThreadPoolExecutor):
     def __init__(self, name: str) -> None:
         super().__init__(1, name)
 
-    def run(self, action: Callable[[], T]) -> asyncio.Future[T]:
+    def run[T](self, action: Callable[[], T]) -> asyncio.Future[T]:
         return asyncio.get_running_loop().run_in_executor(self, action)
 
 

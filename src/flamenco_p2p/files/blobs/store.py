@@ -21,7 +21,7 @@ from concurrent.futures import Executor
 from contextlib import ExitStack, aclosing, closing, contextmanager, suppress
 from pathlib import Path
 from threading import Lock
-from typing import BinaryIO, Final, ParamSpec, TypeVar
+from typing import BinaryIO, Final
 
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.files import Blob
@@ -42,8 +42,6 @@ from flamenco_p2p.system.errors import is_disk_full
 
 log = logging.getLogger(__name__)
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
 # Storing a file is tried this many times, because network disks sometimes lose a write.
 TRIES: Final = 3
@@ -76,11 +74,13 @@ class BlobStore:
         self.incoming: Counter[Blob] = Counter()
         self._threads = threads
 
-    async def in_thread(self, action: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+    async def in_thread[**P, T](
+        self, action: Callable[P, T], *args: P.args, **kwargs: P.kwargs
+    ) -> T:
         """Run work on this disk in a thread. Raises `StorageFull`, `StorageError`."""
         return await asyncio.to_thread(as_storage_errors(self.root)(action), *args, **kwargs)
 
-    def _in_own_thread(self, action: Callable[..., T], *args: object) -> asyncio.Future[T]:
+    def _in_own_thread[T](self, action: Callable[..., T], *args: object) -> asyncio.Future[T]:
         act = as_storage_errors(self.root)(action)
         return asyncio.get_running_loop().run_in_executor(self._threads, act, *args)
 

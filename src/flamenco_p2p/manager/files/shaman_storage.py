@@ -6,7 +6,7 @@ import threading
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Container, Iterator, Sequence
 from pathlib import Path
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
 from flamenco_p2p.common.errors import Conflict, FarmError
@@ -29,7 +29,6 @@ from flamenco_p2p.wire.files.uploads import (
 
 log = logging.getLogger(__name__)
 
-T = TypeVar("T")
 
 FindNeededBlobs = Callable[[], Awaitable[Container[Blob]]]
 
@@ -90,7 +89,7 @@ class ShamanStorage:
             self._open = _Storage(path, blobs, Checkouts(Path(path, "jobs"), blobs))
         return self._open
 
-    async def _in_thread(self, action: Callable[[_Storage], T]) -> T:
+    async def _in_thread[T](self, action: Callable[[_Storage], T]) -> T:
         storage = self._storage()
 
         def act() -> T:

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping
 from heapq import merge
 from math import log2
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.jobs import Job
@@ -23,8 +23,6 @@ SMALL_STEPS: Final = 16
 
 Machines = dict[WorkerId, int]  # The values count each machine's running or reserved tasks.
 
-P = TypeVar("P")
-T = TypeVar("T")
 
 AHEAD_S: Final = 1.5 * shares.SLACK_S
 """When accounts are ranked, each machine that works for an account adds this to its used time.
@@ -178,7 +176,7 @@ def count_others(machines: Machines | None, machine: WorkerId | None) -> int:
     return 0 if machines is None else len(machines) - (machine in machines)
 
 
-def dequeue(lists: dict[P, dict[str, list[T]]], priority: P, account: str, job: T) -> None:
+def dequeue[P, T](lists: dict[P, dict[str, list[T]]], priority: P, account: str, job: T) -> None:
     """Remove a job from the list of its priority and account, and leave no empty lists."""
     lists[priority][account].remove(job)
     if not lists[priority][account]:

@@ -7,7 +7,7 @@ change.
 """
 
 from collections.abc import Mapping
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from msgspec import Struct, structs
@@ -41,12 +41,11 @@ PROVIDER_HOURS: Final = "provider.hours_per_day"
 UPDATE_TO: Final = "update_to"
 
 
-T = TypeVar("T")
 _Kind = SettingKind
 _described: list[Setting] = []  # This list has the order of the fields of `FarmSettings`.
 
 
-def _flamenco(default: T, key: str, kind: SettingKind, description: str, **more: Any) -> T:
+def _flamenco[T](default: T, key: str, kind: SettingKind, description: str, **more: Any) -> T:
     """Register the next field of `FarmSettings` as a setting that Flamenco has, too.
 
     Return `default`, so that the call can stand as the field's default value.
@@ -55,7 +54,7 @@ def _flamenco(default: T, key: str, kind: SettingKind, description: str, **more:
     return default
 
 
-def _extension(default: T, key: str, kind: SettingKind, description: str, **more: Any) -> T:
+def _extension[T](default: T, key: str, kind: SettingKind, description: str, **more: Any) -> T:
     """Like `_flamenco`, for a setting that Flamenco does not have."""
     return _flamenco(default, key, kind, description, is_extension=True, **more)
 

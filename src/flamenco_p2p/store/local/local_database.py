@@ -6,14 +6,12 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 from pathlib import Path
 from threading import Lock
-from typing import Any, TypeVar
+from typing import Any
 
 from flamenco_p2p.store import database
 from flamenco_p2p.store.quarantine import move_to_quarantine
 
 log = logging.getLogger(__name__)
-
-T = TypeVar("T")
 
 
 class LocalDatabase:
@@ -33,7 +31,7 @@ class LocalDatabase:
         self._lock = Lock()
         self._db: sqlite3.Connection | None = self._open_or_replace()
 
-    def run(self, act: Callable[[sqlite3.Connection], T]) -> T:
+    def run[T](self, act: Callable[[sqlite3.Connection], T]) -> T:
         """Call `act` with the connection, under the lock.
 
         If the file turns out to be damaged, it is replaced and `act` is called again.

@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Self
 
 from msgspec import Struct
 
@@ -22,8 +22,7 @@ OUTBOX = database.queries("outbox")
 
 _CHANGES_BEFORE_CHECKPOINT: Final = 500
 
-T = TypeVar("T")
-_Act = Callable[["aiosqlite.Connection"], Awaitable[T]]
+type _Act[T] = Callable[[aiosqlite.Connection], Awaitable[T]]
 
 
 class Update(Struct, frozen=True):
@@ -138,7 +137,7 @@ class OutboxStore:
             lambda db: db.execute_fetchall(OUTBOX[query], values), durable=durable
         )
 
-    async def _run(self, act: _Act[T], *, durable: bool | None) -> T:
+    async def _run[T](self, act: _Act[T], *, durable: bool | None) -> T:
         """Run a statement, and repeat it on a new file if the database is damaged.
 
         `durable` says whether the change waits for the disk. It is None for a statement that only
@@ -156,7 +155,9 @@ class OutboxStore:
             self._db, self._durable = await self._replace_damaged(damage), None
             return await self._run_once(self._db, act, durable=durable)
 
-    async def _run_once(self, db: aiosqlite.Connection, act: _Act[T], *, durable: bool | None) -> T:
+    async def _run_once[T](
+        self, db: aiosqlite.Connection, act: _Act[T], *, durable: bool | None
+    ) -> T:
         if durable is not None and self._durable is not durable:
             self._durable = None
             mode = "FULL" if durable else "NORMAL"

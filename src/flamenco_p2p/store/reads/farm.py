@@ -14,7 +14,7 @@ from enum import Enum, auto
 from functools import wraps
 from itertools import count
 from pathlib import Path
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate
 
 from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.events import TaskLeaseChanged
@@ -43,9 +43,6 @@ FARM, JOBS, READS, TASKS = map(queries, ("farm", "jobs", "reads", "tasks"))
 
 READING_THREADS = 2
 MAX_KEPT_ANSWERS = 32
-
-T = TypeVar("T")
-P = ParamSpec("P")
 
 
 class ReaderLock:
@@ -123,7 +120,7 @@ class Reader:
         self._lock = threading.Lock()
         self._threads = ThreadPoolExecutor(READING_THREADS, "farm-reader")
 
-    async def ask(self, question: Callable[[sqlite3.Connection], T]) -> T:
+    async def ask[T](self, question: Callable[[sqlite3.Connection], T]) -> T:
         """Run a query on one snapshot, in a reading thread."""
         repair = self._repair
         while True:
@@ -141,7 +138,9 @@ class Reader:
                 await repair(damage)
                 repair = None
 
-    async def ask_if_changed(self, key: Hashable, question: Callable[[sqlite3.Connection], T]) -> T:
+    async def ask_if_changed[T](
+        self, key: Hashable, question: Callable[[sqlite3.Connection], T]
+    ) -> T:
         """Run a query as `ask` does, but reuse the last answer for `key` while no table changes.
 
         The caller gets a shallow copy of the answer.
@@ -169,7 +168,7 @@ class Reader:
             return None
         return await self._on_invalid_data(error)
 
-    async def _answer(self, question: Callable[[sqlite3.Connection], T]) -> T:
+    async def _answer[T](self, question: Callable[[sqlite3.Connection], T]) -> T:
         def answer() -> T:
             with self._reader_lock.reading(), self._connection() as db:
                 db.execute("BEGIN")
@@ -208,10 +207,7 @@ class Reads:
         self.ask_if_changed = reader.ask_if_changed
 
 
-ReadsT = TypeVar("ReadsT", bound=Reader | Reads)
-
-
-def query(
+def query[ReadsT: Reader | Reads, **P, T](
     method: Callable[Concatenate[ReadsT, sqlite3.Connection, P], T],
 ) -> Callable[Concatenate[ReadsT, P], Coroutine[Any, Any, T]]:
     """Decorate a method so that it runs in a reading thread, which passes it the connection `db`.
@@ -226,7 +222,7 @@ def query(
     return ask
 
 
-def cached_query(
+def cached_query[ReadsT: Reader | Reads, **P, T](
     method: Callable[Concatenate[ReadsT, sqlite3.Connection, P], T],
 ) -> Callable[Concatenate[ReadsT, P], Coroutine[Any, Any, T]]:
     """Decorate a method as `query` does, and cache its answer while the tables stay the same.
@@ -317,7 +313,7 @@ class FarmReads(Reader):
         return row.record(commands), job.record(db), tuple(WorkerId(w) for (w,) in failed)
 
     @query
-    def from_dependency_commands(
+    def from_dependency_commands[T](
         self, db: sqlite3.Connection, key: TaskKey, build: Callable[[Iterator[bytes]], T]
     ) -> T:
         """Return what `build` makes of the commands of all tasks that a task depends on.

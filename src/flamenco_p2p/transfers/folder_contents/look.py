@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from flamenco_p2p.common.frames.output_files import is_video
 from flamenco_p2p.farm.folders import FolderContents, FolderVideo
@@ -18,8 +18,6 @@ from flamenco_p2p.rules.jobs.worker_commands import FINAL_SUFFIX
 from flamenco_p2p.store.reads.folders import FolderReads, PlacedFile
 from flamenco_p2p.system import drives
 from flamenco_p2p.transfers.folder_contents.observers import Observer, present_version
-
-T = TypeVar("T")
 
 _NUMBERS: Final = re.compile("[0-9]+")
 
@@ -157,7 +155,7 @@ class FolderLook:
             )
         return self._files[job]
 
-    async def _in_folder(self, work: Callable[..., T], *arguments: object) -> T:
+    async def _in_folder[T](self, work: Callable[..., T], *arguments: object) -> T:
         return await drives.run(self._folder, work, *arguments)
 
 

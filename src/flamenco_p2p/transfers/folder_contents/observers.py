@@ -8,7 +8,7 @@ import os
 import stat
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from flamenco_p2p.common.results.ledger import Ledger, SharedLedger
 from flamenco_p2p.common.results.marks import has_output_mark
@@ -23,8 +23,6 @@ from flamenco_p2p.rules.files.folder_contents import FileState, SeenFile
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.store.reads.folders import PlacedFile
 from flamenco_p2p.system import drives
-
-T = TypeVar("T")
 
 _MOST_REMEMBERED: Final = 50_000
 # The farm marks a result by a checksum in its timestamp, which may shift the time by this much.
@@ -48,7 +46,7 @@ class ReadFiles:
         return _remembered(self._pictures, path, version, picture_of)
 
 
-def _remembered(
+def _remembered[T](
     known: dict[Path, tuple[Version, T]], path: Path, version: Version, read: Callable[[Path], T]
 ) -> T:
     if (found := known.get(path)) is None or found[0] != version:

@@ -5,7 +5,7 @@ of frames and fields of records that it does not know. Invalid content is decode
 """
 
 from enum import IntEnum
-from typing import Annotated, Final, NamedTuple, TypeVar
+from typing import Annotated, Final, NamedTuple
 
 import msgspec
 from msgspec import Meta, Struct
@@ -28,7 +28,6 @@ MAX_FRAME_BYTES: Final = 1024 * 1024 + 1024
 MAX_GOSSIP: Final = 64
 MAX_CARDS: Final = 16
 
-T = TypeVar("T")
 _Port = Annotated[int, Meta(ge=0, le=65535)]
 _Node = Annotated[NodeId, Meta(min_length=16, max_length=16)]
 _Farm = Annotated[FarmId, Meta(min_length=16, max_length=16)]
@@ -206,7 +205,7 @@ def is_compatible(ours: Greeting, theirs: Greeting) -> bool:
     return max(ours.oldest, theirs.oldest) <= min(ours.protocol, theirs.protocol)
 
 
-def _decode(decoder: msgspec.msgpack.Decoder[T], content: bytes | memoryview) -> T | None:
+def _decode[T](decoder: msgspec.msgpack.Decoder[T], content: bytes | memoryview) -> T | None:
     try:
         return decoder.decode(content)
     except msgspec.MsgspecError, UnicodeDecodeError, RecursionError:

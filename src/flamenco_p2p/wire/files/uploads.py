@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterable
 from enum import StrEnum
-from typing import Annotated, Final, Generic, TypeVar
+from typing import Annotated, Final
 
 from msgspec import Meta, Struct
 
@@ -20,7 +20,6 @@ MAX_UPLOAD_S: Final = 7 * 86_400
 MAX_FILES: Final = 1_000_000
 MAX_ENVELOPE_BYTES: Final = 64 * 1024  # of all that is outside the list, and of one element
 
-T = TypeVar("T", bound=Struct)
 
 # A whole string; the beginning of one; an opening bracket; a closing one.
 _TOKEN: Final = re.compile(rb'("(?:[^"\\]++|\\.)*+")|(")|([\[{])|([\]}])', re.DOTALL)
@@ -120,7 +119,7 @@ class _Part(Struct):
     files: list[ShamanFileSpec]
 
 
-class FileListReader(Generic[T]):
+class FileListReader[T: Struct]:
     """Reads one body: call `feed` for each piece, then `close`.
 
     `type` is the body without its files; errors call the body `what`. All methods raise `BadBody`,

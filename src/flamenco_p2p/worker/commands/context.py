@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from decimal import Decimal
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 
 from msgspec import Struct, structs
 
@@ -48,8 +48,6 @@ from flamenco_p2p.worker.tasks.slot import Slot, TaskStopwatch
 from flamenco_p2p.worker.video.pool import SegmentEncoders
 
 _SHORT_ESCAPES: Final = dict(zip('"\\\a\b\f\n\r\t\v', '"\\abfnrtv', strict=True))
-
-_Result = TypeVar("_Result")
 
 
 class Failed(Exception):
@@ -366,15 +364,15 @@ def exit_code(status: int) -> int:
     return max(status, -1)
 
 
-async def run_best_blender(
+async def run_best_blender[Result](
     exe: str,
     blendfile: str,
     need: DeviceNeed,
     context: CommandContext,
-    run: Callable[[Sequence[str]], Awaitable[_Result]],
+    run: Callable[[Sequence[str]], Awaitable[Result]],
     *,
     renders: bool = True,
-) -> _Result:
+) -> Result:
     """Call `run` with the command for the Blender that `exe` names, and return its result.
 
     If the best Blender fails because it lacks something, this machine's next best takes its place,

@@ -19,7 +19,7 @@ from enum import Enum
 from itertools import groupby
 from operator import itemgetter
 from pathlib import Path
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 
 import msgspec
 from msgspec import UNSET
@@ -67,8 +67,6 @@ _MAX_SERVER_ERRORS: Final = 5
 
 _MAX_KEPT: Final = 10_000
 """With more reports than this on disk, log lines are dropped, so that the disk does not fill up."""
-
-T = TypeVar("T")
 
 
 class TaskReassigned(Exception):
@@ -421,7 +419,7 @@ class Outbox:
         except sqlite3.Error as error:
             log.warning("cannot remember that %s is finished: %s", path, error)
 
-    def _run(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def _run[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         task = self._tasks.create_task(work)
         self._running.add(task)
         task.add_done_callback(self._running.discard)

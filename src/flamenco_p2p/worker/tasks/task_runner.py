@@ -9,7 +9,7 @@ import asyncio
 import logging
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
-from typing import Final, TypeVar
+from typing import Final
 
 from flamenco_p2p.client.answers import AssignedTask, MayKeepRunning
 from flamenco_p2p.client.worker_client import WorkerClient
@@ -42,8 +42,6 @@ RENEW_S: Final = 4.0
 
 _WATCH_S: Final = 30
 _PAUSE_S: Final = 3.0  # A worker waits this long between requests if long polling does not work.
-
-_Run = TypeVar("_Run", bound=TaskRun)
 
 
 class TaskRunner:
@@ -108,7 +106,7 @@ class TaskRunner:
         nonstop_s = next((round(steady_s() - run.began_s) for run in runs), None)
         return await self._farm.may_i_run(task, wait_s=wait_s, nonstop_s=nonstop_s)
 
-    def _new_run(self, kind: type[_Run], task: AssignedTask, slot: Slot) -> _Run:
+    def _new_run[Run: TaskRun](self, kind: type[Run], task: AssignedTask, slot: Slot) -> Run:
         if slot is self.slot:
             self._begin_series(task)
         slot.card = self.frames_at_once.card_of(slot.number)

@@ -9,7 +9,7 @@ import os
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, NamedTuple, Self, TypeVar
+from typing import Final, NamedTuple, Self
 
 from PIL import Image
 
@@ -29,8 +29,6 @@ _MIN_PIXELS: Final = 4_000_000
 """Small pictures come in longer segments, or starting FFmpeg would take most of the time."""
 
 _KEPT_BYTES: Final = 512 << 20
-
-_Item = TypeVar("_Item")
 
 
 class Picture(NamedTuple):
@@ -63,7 +61,7 @@ def segment_length(picture: str, encoder: Encoder) -> int | None:
         return None
 
 
-def cut(frames: Sequence[_Item], length: int | None) -> list[Sequence[_Item]]:
+def cut[Item](frames: Sequence[Item], length: int | None) -> list[Sequence[Item]]:
     """Return the frames of each segment; no segments if the video is best made in one piece."""
     if length is None or len(frames) <= length:
         return []

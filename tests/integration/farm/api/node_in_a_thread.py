@@ -8,7 +8,7 @@ import threading
 from collections.abc import Coroutine
 from pathlib import Path
 from types import TracebackType
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 import pytest
 from aiohttp import web
@@ -19,7 +19,6 @@ from flamenco_p2p.api.request_context import Farm as BehindTheDoors
 from flamenco_p2p.config import Config
 from flamenco_p2p.data_folder import DataFolder
 
-T = TypeVar("T")
 JOB_TYPES = Path(__file__).parent / "job_types"
 LIMIT_S = 60.0
 
@@ -67,7 +66,7 @@ class NodeInAThread:
         if self._thread.is_alive():
             raise TimeoutError("the node did not stop")
 
-    def do(self, work: Coroutine[Any, Any, T]) -> T:
+    def do[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Run a coroutine on the node's event loop."""
         return asyncio.run_coroutine_threadsafe(work, self._loop).result(LIMIT_S)
 

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import aiohttp
 
@@ -24,10 +24,8 @@ LIMIT_S: Final = 120.0
 ELSEWHERE: Final = {"Via": "1.1 proxy"}
 """Makes a request over loopback count as one from another machine."""
 
-T = TypeVar("T")
 
-
-async def until(check: Callable[[], Awaitable[T]], is_good: Callable[[T], object] = bool) -> T:
+async def until[T](check: Callable[[], Awaitable[T]], is_good: Callable[[T], object] = bool) -> T:
     """Return the first good result."""
     async with asyncio.timeout(LIMIT_S):
         while True:

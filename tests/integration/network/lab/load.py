@@ -14,7 +14,7 @@ import uuid
 from collections.abc import Callable
 from functools import partial
 from random import Random
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from tests.integration.network.lab.ledger import Ledger, databases_agree, ended_in_database
 from tests.integration.network.lab.machine import Answer, Machine, NoAnswer
@@ -28,8 +28,6 @@ FULL_PACE_S = 0.5  # after each step of a test: its faults come then
 SLOW_PAUSE_S = 8.0
 HELD_S = 15.0  # seconds for which a node without a manager holds requests
 UNKNOWN = (401, 403, 404)
-
-T = TypeVar("T")
 
 
 class Ended(Exception):
@@ -140,7 +138,7 @@ class Load:
         except BaseException as error:
             self._errors.append(error)
 
-    def _persist(self, rng: Random, ask: Callable[[Machine], T]) -> T:
+    def _persist[T](self, rng: Random, ask: Callable[[Machine], T]) -> T:
         """Send a request to one machine after the other until one answers."""
         while not self._ended.wait(PAUSE_S * rng.random()):
             machine = rng.choice(self._machines)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing, suppress
 from itertools import chain
 from pathlib import Path
-from typing import Self, TypeVar
+from typing import Self
 
 from flamenco_p2p.store.snapshots import FARM_DB
 from tests.integration.network.lab.lan import Kind, Lan
@@ -19,8 +19,6 @@ POLL_SHARE = 0.1  # of the time that a wait has taken so far
 LAPSED_POLL_S = 0.5
 SOON_S = 120.0  # upper limit for a few seconds' work on a busy machine
 LONG_S = 240.0
-
-T = TypeVar("T")
 
 
 class Studio:
@@ -118,7 +116,7 @@ class Studio:
 
         self.wait(vote, f"there are {count} voters", within_s)
 
-    def wait(self, holds: Callable[[], T], what: str, within_s: float = SOON_S) -> T:
+    def wait[T](self, holds: Callable[[], T], what: str, within_s: float = SOON_S) -> T:
         """Wait until a condition is true, and return its value.
 
         `NoAnswer` counts as false.

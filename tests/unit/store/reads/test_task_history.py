@@ -3,7 +3,6 @@
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from msgspec import structs
 
@@ -22,10 +21,8 @@ from flamenco_p2p.store.reads.history import (
 from flamenco_p2p.store.reads.lists import Lists
 from tests.unit.store.in_memory_farm import FarmOnPaper
 
-T = TypeVar("T")
 
-
-def run_query(farm: FarmOnPaper, question: Callable[[FarmReads], Awaitable[T]]) -> T:
+def run_query[T](farm: FarmOnPaper, question: Callable[[FarmReads], Awaitable[T]]) -> T:
     """Return the result of a query."""
 
     async def ask() -> T:
