@@ -63,6 +63,8 @@ def _download_verified(address: str, archive: Path) -> None:
             _download(address, sums)
             _download(address, archive)
         except (OSError, http.client.HTTPException) as error:
+            if isinstance(error, urllib.request.HTTPError):
+                error.close()
             reason = str(error)
             continue
         listed = (line.split() for line in sums.read_text("ascii", "replace").splitlines())

@@ -58,7 +58,6 @@ async def aligned_wait(event: asyncio.Event, interval_s: float) -> bool:
 
 async def wait_for(event: asyncio.Event, within_s: float | None) -> bool:
     """Wait for an event, but not longer than this; return whether it is set."""
-    # Not asyncio.wait_for: in Python 3.11 it swallows a cancellation that comes at the same moment.
     try:
         async with asyncio.timeout(within_s):
             return await event.wait()

@@ -1,6 +1,7 @@
 """The methods of `FarmClient` for `import` and `export`."""
 
 from collections.abc import Sequence
+from itertools import batched
 
 from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import AnyJson, BaseClient
@@ -11,8 +12,8 @@ class MigrationMethods(BaseClient):
     async def known_ids(self, ids: Sequence[str]) -> set[str]:
         """Return those ids of jobs, workers and tags that the farm has, or has deleted."""
         known: set[str] = set()
-        for start in range(0, len(ids), wire.MAX_IDS_AT_ONCE):
-            page = wire.IdList(ids=list(ids[start : start + wire.MAX_IDS_AT_ONCE]))
+        for some in batched(ids, wire.MAX_IDS_AT_ONCE):
+            page = wire.IdList(ids=list(some))
             known.update((await self.call(routes.FIND_KNOWN_IDS, body=page)).ids)
         return known
 

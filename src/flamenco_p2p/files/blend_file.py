@@ -4,6 +4,7 @@ import gzip
 import os
 import zlib
 from collections.abc import Iterator
+from compression import zstd
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, Final, cast
@@ -30,20 +31,16 @@ def read_blender_version(path: Path) -> tuple[int, int] | None:
 
     Blocks. Raises `OSError`.
     """
-    import zstandard
-
     try:
         with open_blend(path) as (content, _):
             return blend_header.blender_version_of(content.read(HEADER_BYTES))
-    except zstandard.ZstdError, gzip.BadGzipFile, zlib.error, EOFError:
+    except zstd.ZstdError, gzip.BadGzipFile, zlib.error, EOFError:
         return None
 
 
 @contextmanager
 def open_blend(path: Path) -> Iterator[tuple[IO[bytes], Compression | None]]:
     """Yield the decompressed content of a .blend, and its compression. Blocks."""
-    import zstandard
-
     with path.open("rb") as file:
         compression = blend_header.compression_of(file.read(HEADER_BYTES))
         file.seek(0)
@@ -51,7 +48,7 @@ def open_blend(path: Path) -> Iterator[tuple[IO[bytes], Compression | None]]:
         if compression == "gzip":
             content = cast(IO[bytes], gzip.GzipFile(fileobj=file))
         elif compression == "zstd":
-            content = zstandard.ZstdDecompressor().stream_reader(file, read_across_frames=True)
+            content = cast(IO[bytes], zstd.open(file))
         with content:
             yield content, compression
 

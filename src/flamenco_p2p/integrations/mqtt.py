@@ -148,8 +148,6 @@ class Mqtt(Duty):
     async def _connect_once(self, settings: _ConnectionSettings, version: int) -> None:
         """Connect and send events until the connection breaks. Raises the cause."""
         async with _connection(settings) as client:
-            if self._disconnecting:  # see `_send`
-                return
             self._connected, self.problem = True, ""
             log.info("events go to the MQTT broker; %d were dropped before", self._dropped)
             self._dropped = 0
@@ -158,18 +156,12 @@ class Mqtt(Duty):
                 group.create_task(self._send(client, settings.topic_prefix, version))
 
     async def _send(self, client: aiomqtt.Client, prefix: str, version: int) -> None:
-        """Send the queued events.
-
-        Cancelling does not always end this: before Python 3.12, `asyncio.wait_for`, which the
-        library uses, loses a cancellation if the broker replies at the same moment.
-        """
+        """Send the queued events."""
         while True:
             while self._queue and self._queue[0][0] <= version:
                 topic, _, payload = self._queue[0][1]
                 await client.publish(prefix + topic, payload, qos=AT_LEAST_ONCE)
                 self._queue.popleft()  # only now, so that a lost event is sent again
-                if self._disconnecting:
-                    return
             self._filled.clear()
             self._emptied.set()
             await self._filled.wait()

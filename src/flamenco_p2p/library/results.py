@@ -9,6 +9,7 @@ import asyncio
 import time
 from collections.abc import Callable, Mapping
 from contextlib import aclosing, closing, suppress
+from itertools import batched
 from pathlib import Path
 from typing import Final
 
@@ -173,9 +174,8 @@ async def _report_delivered(farm: FarmClient, job: str, tasks: Mapping[str, int]
         wire.HeldThing(job_id=job, task_id=task, epoch=epoch, how="delivered")
         for task, epoch in tasks.items()
     ]
-    for start in range(0, len(delivered), wire.MAX_AT_ONCE):
-        part = delivered[start : start + wire.MAX_AT_ONCE]
-        await farm.tell_holdings(wire.Holdings(node=node, held=part))
+    for part in batched(delivered, wire.MAX_AT_ONCE):
+        await farm.tell_holdings(wire.Holdings(node=node, held=list(part)))
 
 
 async def read_log(farm: FarmClient, task: str) -> str:

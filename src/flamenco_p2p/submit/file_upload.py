@@ -11,11 +11,12 @@ import os
 import shutil
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from compression import zstd
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 from threading import Lock
-from typing import IO, Final
+from typing import IO, Final, cast
 from uuid import uuid4
 
 import msgspec
@@ -261,9 +262,7 @@ def write_edited_blend(original: Path, copy: Path, edits: Sequence[ByteEdit]) ->
         target: IO[bytes] = stack.enter_context(copy.open("wb"))
         # A gzip file is copied uncompressed, as the old Blenders that use gzip cannot read zstd.
         if compression == "zstd":
-            import zstandard
-
-            target = stack.enter_context(zstandard.ZstdCompressor(1).stream_writer(target))
+            target = stack.enter_context(cast(IO[bytes], zstd.open(target, "w", level=1)))
         position = 0
         for edit in edits:
             _copy(source, target, edit.start - position)

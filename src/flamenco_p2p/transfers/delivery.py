@@ -15,6 +15,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence, Set
 from contextlib import suppress
 from functools import partial
+from itertools import batched
 from pathlib import Path
 from threading import Lock
 from typing import Final, NamedTuple
@@ -271,8 +272,8 @@ class Delivery(TransferPart):
         into the folder, to update the notices and to delete the frames of a finished video.
         """
         slots, is_complete = asyncio.Semaphore(AT_ONCE), True
-        for at in range(0, len(tasks), PAGE):
-            page = await self._files.undelivered_of(tasks[at : at + PAGE])
+        for some in batched(tasks, PAGE):
+            page = await self._files.undelivered_of(some)
             async with asyncio.TaskGroup() as together:
                 for group in await self._groups(page):
                     together.create_task(self._try_delivery(group, slots))
@@ -427,14 +428,12 @@ class Delivery(TransferPart):
         folder, disk = await asyncio.to_thread(self.folder_for, job, checkout)
         in_folder = partial(drives.run, folder, patience_s=patience_s)
         results = await self._files.to_deliver(tasks)
-        for at in range(0, len(results), PAGE):
-            page = [one.file for one in results[at : at + PAGE]]
+        for some in batched(results, PAGE):
+            page = [one.file for one in some]
             unrecorded, is_stored = await in_folder(self._look_at, job, folder, disk, page)
             if not is_stored:
                 origins = {
-                    one.file.blob: one.task
-                    for one in results[at : at + PAGE]
-                    if not is_range_file(one.file.path)
+                    one.file.blob: one.task for one in some if not is_range_file(one.file.path)
                 }
                 with self._downloader.stalls.watching(Transfer(job, Purpose.DELIVERY), origins):
                     await self._download(page)

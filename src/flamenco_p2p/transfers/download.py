@@ -12,7 +12,7 @@ from collections import defaultdict, deque
 from collections.abc import AsyncGenerator, AsyncIterable, Callable, Iterable, Iterator, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import dataclass
-from itertools import islice
+from itertools import batched, islice
 from random import random
 from typing import Final, NamedTuple
 
@@ -128,8 +128,7 @@ class Downloader:
         `if_silent`, such a node counts as not having them.
         """
         nowhere = set()
-        for start in range(0, len(blobs), MAX_ASKED):
-            asked = blobs[start : start + MAX_ASKED]
+        for asked in batched(blobs, MAX_ASKED):
             if await self.locations.query(asked) or if_silent:
                 nowhere |= {blob for blob in asked if not self.locations.available_from(blob)}
         for blob in nowhere:
@@ -138,8 +137,8 @@ class Downloader:
 
     async def nodes_with_all(self, blobs: Sequence[Blob], nodes: set[NodeId]) -> set[NodeId]:
         """Ask which of `nodes` have all of these blobs completely, and return those nodes."""
-        for start in range(0, len(blobs), MAX_ASKED):
-            await self.locations.query(asked := blobs[start : start + MAX_ASKED])
+        for asked in batched(blobs, MAX_ASKED):
+            await self.locations.query(asked)
             for blob in asked:
                 sources = self.locations.available_from(blob)
                 nodes = nodes & {peer.id for peer, parts in sources if parts is True}

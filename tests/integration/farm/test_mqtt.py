@@ -1,6 +1,5 @@
 """Events for an MQTT broker: mosquitto, or none at all."""
 
-import asyncio
 import json
 import logging
 import queue
@@ -8,15 +7,12 @@ import shutil
 import socket
 import subprocess
 import sys
-import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
-import aiomqtt
 import paho.mqtt.client as paho
 import pytest
 from paho.mqtt.enums import CallbackAPIVersion
@@ -231,26 +227,6 @@ def test_a_manager_publishes_its_start_and_its_stop(tmp_path: Path) -> None:
         with NodeInAThread(tmp_path / "node"):
             subscriber.until("studio/farm/lifecycle", type="manager-startup")
         subscriber.until("studio/farm/lifecycle", type="manager-shutdown")
-
-
-@broker_needed
-@pytest.mark.parametrize("act", ["__aenter__", "publish"])
-def test_a_node_stops_while_the_broker_answers(
-    act: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    talking, do = threading.Event(), getattr(aiomqtt.Client, act)
-
-    async def answered_while_cancelled(*said: Any, **how: Any) -> Any:
-        done = await do(*said, **how)
-        talking.set()
-        with suppress(asyncio.CancelledError):  # as `asyncio.wait_for` of Python 3.11 does then
-            await asyncio.sleep(LIMIT_S)
-        return done
-
-    monkeypatch.setattr(aiomqtt.Client, act, answered_while_cancelled)
-    with Broker(tmp_path) as broker, NodeInAThread(tmp_path / "node") as node:
-        send_to(node, broker)
-        assert talking.wait(LIMIT_S)
 
 
 @broker_needed

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Mapping, Sequence
+from itertools import batched
 from typing import Final
 
 import msgspec
@@ -188,8 +189,8 @@ async def _pages(farm: Farm, job_ids: Sequence[JobId] | None) -> AsyncIterator[S
             yield page
             last = page[-1].id
     else:
-        for start in range(0, len(job_ids), PAGE_SIZE):
-            yield await farm.manager.job_reports.lists.jobs(job_ids[start : start + PAGE_SIZE])
+        for ids in batched(job_ids, PAGE_SIZE):
+            yield await farm.manager.job_reports.lists.jobs(ids)
 
 
 async def fetch_job(farm: Farm, job_id: JobId) -> wire.Job:

@@ -7,6 +7,7 @@ import random
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cache
+from itertools import batched
 from typing import Final
 
 import aiohttp
@@ -289,9 +290,8 @@ class Transport:
         new = self._new_addresses.values()
         known = tuple(n for n in new if self._targets.has(n.node, Address(n.host, n.port)))
         self._new_addresses.clear()
-        for start in range(0, len(known), protocol.MAX_GOSSIP):
-            gossip = protocol.encode_gossip(known[start : start + protocol.MAX_GOSSIP])
-            self.peers.send_to_all(gossip)
+        for some in batched(known, protocol.MAX_GOSSIP):
+            self.peers.send_to_all(protocol.encode_gossip(some))
 
     def _tell_neighbours(self) -> None:
         if (neighbours := self.relay.neighbours()) != self._told_neighbours:

@@ -9,6 +9,7 @@ import logging
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import batched
 
 import msgspec
 from msgspec import UNSET
@@ -289,8 +290,8 @@ class JobControl(ManagerPart):
                 )
 
         keys = list(decisions)
-        for first in range(0, len(keys), AT_ONCE):
-            await run_together(map(propose, keys[first : first + AT_ONCE]))
+        for some in batched(keys, AT_ONCE):
+            await run_together(map(propose, some))
 
     async def set_tag(
         self, job_id: JobId, tag: TagId | None, name: str, request: RequestId

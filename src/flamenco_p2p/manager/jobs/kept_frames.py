@@ -4,6 +4,7 @@ import logging
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
+from itertools import batched
 from typing import Final
 
 import msgspec
@@ -125,8 +126,7 @@ class Keeping(ManagerPart):
                 jd.KeptTask(tasks[str(frame)], sources.get(one.earlier_frame, own), files[frame])
                 for frame, one in origins.items()
             ]
-            for at in range(0, len(kept), size := max(1, FILES_AT_ONCE // most)):
-                page = tuple(kept[at : at + size])
+            for page in batched(kept, max(1, FILES_AT_ONCE // most)):
                 decision = jd.KeepFrames(job=job, node=NodeId(node) if node else None, tasks=page)
                 await self._proposer.propose(decision)
                 await self._copy_thumbnails(earlier.id, origins, decision)

@@ -12,6 +12,7 @@ import os
 import posixpath
 import re
 from collections.abc import Mapping, Sequence
+from compression import zstd
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path, PurePath
@@ -117,11 +118,9 @@ class ResultPaths:
                 new = new.ljust(end - start, b"\0")
             content[start:end], is_changed = new, True
         if is_changed:
-            import zstandard
-
             # The temporary file lies outside the output folder, so it is never taken for a result.
             part = Path(self.folders.outputs).with_name(f"{uuid4()}.part")
-            part.write_bytes(zstandard.compress(content) if compression == "zstd" else content)
+            part.write_bytes(zstd.compress(content) if compression == "zstd" else content)
             disk.flush(part)
             disk.replace(part, file)
         return is_right and (is_blend or marks[0] not in content)

@@ -5,10 +5,9 @@
 
 import hashlib
 import struct
+from compression.zstd import ZstdError
 from pathlib import Path
 from typing import Final
-
-from zstandard import ZstdError
 
 from flamenco_p2p.common.jobs.stored_variants import TEXT_NAME
 from flamenco_p2p.common.notices import Notice
@@ -26,7 +25,7 @@ _MOTION_BLUR, _VECTOR_PASS, _SINGLE_LAYER = 1 << 14, 1 << 9, 1 << 9
 _ACTIVE_TEXTURE: Final = 1 << 14 | 1 << 19
 _DAMAGED: Final = (
     ValueError, LookupError, ArithmeticError, TypeError, RuntimeError, StopIteration, MemoryError,
-    struct.error, ZstdError,
+    EOFError, struct.error, ZstdError,
 )  # fmt: skip
 _OF_SOUND: Final = ("sequence_editor.", "audio_")
 

@@ -11,11 +11,11 @@ import re
 import struct
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
+from compression import zstd
 from dataclasses import dataclass
 from functools import cache, cached_property, lru_cache
-from typing import IO, Any, Final, NamedTuple
+from typing import IO, Any, Final, NamedTuple, cast
 
-import zstandard
 from nacl.bindings import crypto_shorthash_siphashx24
 
 from flamenco_p2p.submit.blend.inventory.ignored_fields import ignored_bits
@@ -188,7 +188,7 @@ def read(file: IO[bytes]) -> File:
     is_packed = file.read(7) != b"BLENDER"
     file.seek(0)
     if is_packed:
-        file = zstandard.ZstdDecompressor().stream_reader(file, _CHUNK, read_across_frames=True)
+        file = cast(IO[bytes], zstd.open(file))
     start = file.read(12)
     is_new = start == b"BLENDER17-01"
     start += file.read(5 * is_new)
