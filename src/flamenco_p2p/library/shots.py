@@ -41,10 +41,11 @@ from flamenco_p2p.submit.blend.searches import folders_read, path_key, read_name
 from flamenco_p2p.submit.context import awaited_ids
 from flamenco_p2p.submit.job_settings import KeptBlenders
 from flamenco_p2p.submit.job_sources import FOLDER, JobSource, JobSources
-from flamenco_p2p.submit.out_of_date import Comparison, fixed_outputs
+from flamenco_p2p.submit.out_of_date import Comparison
 from flamenco_p2p.submit.preflight import output_folder_problem
 from flamenco_p2p.submit.problems import MISSING_FILES, for_job_type
 from flamenco_p2p.submit.problems import problem as new_problem
+from flamenco_p2p.submit.result_files import fixed_outputs
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.submissions import PreflightWanted, Problem

@@ -31,6 +31,7 @@ from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.submit.blend.scan import scan_blend
 from flamenco_p2p.submit.blend.scan_messages import Picture, ScanResult
 from flamenco_p2p.submit.context import SubmissionContext, awaited_ids
+from flamenco_p2p.submit.differing_settings import differing_settings
 from flamenco_p2p.submit.earlier_versions import (
     BESIDES_PICTURES,
     frames_of_submitted_files,
@@ -45,7 +46,7 @@ from flamenco_p2p.submit.keys.miniature_check import MiniatureCheck
 from flamenco_p2p.submit.keys.search import KeySearch
 from flamenco_p2p.submit.keys.stored_keys import StoredKeys
 from flamenco_p2p.submit.keys.versions import files_of_new, versions_for_keys
-from flamenco_p2p.submit.out_of_date import Comparison, differing_settings
+from flamenco_p2p.submit.out_of_date import Comparison
 from flamenco_p2p.submit.preflight import checked_blend
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.jobs import parse_submitted_job

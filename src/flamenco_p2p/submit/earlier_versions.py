@@ -4,8 +4,9 @@ from collections.abc import Sequence
 from typing import Final
 
 from flamenco_p2p.farm.kept import FinishedFrame
+from flamenco_p2p.submit.differing_settings import differing_keys, differing_settings
 from flamenco_p2p.submit.job_sources import JobSource
-from flamenco_p2p.submit.out_of_date import Comparison, differing_keys, differing_settings
+from flamenco_p2p.submit.out_of_date import Comparison
 from flamenco_p2p.wire.submissions import BlenderProfile
 
 BESIDES_PICTURES: Final = frozenset(

@@ -7,7 +7,6 @@ they refer to the same paths. Workers have observed which other files the job's 
 
 import asyncio
 import math
-import ntpath
 import os
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
@@ -15,7 +14,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
 from msgspec import UNSET, structs
@@ -25,7 +24,6 @@ from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.frames.keys import is_same_shot
-from flamenco_p2p.common.frames.output_files import output_files
 from flamenco_p2p.common.jobs import variants
 from flamenco_p2p.common.jobs.new_job import default_output_root
 from flamenco_p2p.common.jobs.stored_variants import BadChoice
@@ -34,22 +32,27 @@ from flamenco_p2p.common.text import is_or_has, job_title, join_names
 from flamenco_p2p.farm.completion import Read
 from flamenco_p2p.farm.kept import FinishedFrames
 from flamenco_p2p.rules.files.transfer_mode import (
-    OUTPUT_PATH_SETTING,
     OUTPUT_ROOT_SETTING,
     is_inside,
-    is_windows_path,
 )
 from flamenco_p2p.rules.frames.blender_arguments import is_frame_of_video
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames, parse_frames
 from flamenco_p2p.store.local.digests import FileVersion
 from flamenco_p2p.submit import inventories
 from flamenco_p2p.submit.blend.inventory_messages import SceneChanges
-from flamenco_p2p.submit.blend.paths import files_below
 from flamenco_p2p.submit.blend.searches import changed_reads, new_files, path_key
 from flamenco_p2p.submit.context import awaited_ids
+from flamenco_p2p.submit.differing_settings import differences_from_request, differing_keys
 from flamenco_p2p.submit.file_upload import present_version
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
 from flamenco_p2p.submit.present_files import PresentFiles
+from flamenco_p2p.submit.result_files import (
+    fixed_outputs,
+    lacks_skipped_frames,
+    lost_files,
+    missing_in_shared_folder,
+    result_folders,
+)
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire.files.transferred_files import MadeFile
 from flamenco_p2p.wire.job_reports import JobDetails
@@ -71,17 +74,6 @@ _SAME_AGAIN: Final = (
     "type", "priority", "metadata", "comment", "owner", "worker_tag", "blender", "device",
     "holds",
 )  # fmt: skip
-_SAME_PICTURES: Final = frozenset(
-    {
-        "chunk_size",
-        "test_first",
-        "test_percentage",
-        "whole_shot_first",
-        "in_order_because",
-        "render.use_persistent_data",
-    }
-)
-"""Settings and overrides that change how a job runs, but none of its results."""
 
 Labels = dict[str, str]
 
@@ -154,7 +146,7 @@ class Comparison:
         for labels in planned:
             recipe = structs.replace(wanted, labels=labels)
             last = await self._last_job(
-                earlier, partial(_differences, job_type.name, recipe, defaults=defaults)
+                earlier, partial(differences_from_request, job_type.name, recipe, defaults=defaults)
             )
             if isinstance(last, str):
                 found = [last]
@@ -336,7 +328,7 @@ class Comparison:
                 one = as_record(listed, MadeFile)
                 made.setdefault(path_key(f"{read.output}/{one.path}"), []).append(one)
         is_whole = bool(made) and await self.status(read.job_id) == "completed"
-        return _AwaitedResults(_result_folders(read), await self._ended_s(source), made, is_whole)
+        return _AwaitedResults(result_folders(read), await self._ended_s(source), made, is_whole)
 
     async def jobs_of_numbered_files(self, blendfile: str) -> list[JobSource]:
         """Return the jobs of a .blend and of siblings such as `shot_v02.blend`, newest first."""
@@ -363,7 +355,9 @@ class Comparison:
             if one.job_id == source.job_id:
                 break
             scenes = {each.job["settings"].get("scene") for each in (source, one)} - {None, ""}
-            if len(scenes) < 2 and not _differences(source.job["type"], source.recipe, one, {}):
+            if len(scenes) < 2 and not differences_from_request(
+                source.job["type"], source.recipe, one, {}
+            ):
                 status = await self.status(one.job_id)
                 if status == "completed" or not (only_completed or status in _WITHOUT_RESULT):
                     return one
@@ -487,10 +481,10 @@ class Comparison:
     async def _lost_results(self, source: JobSource) -> str:
         """Return a phrase if results of a completed job are missing or replaced, or else ""."""
         folder = source.output or Path(source.output_path).parent
-        if await drives.run(folder, _lacks_skipped_frames, source.job["settings"]):
+        if await drives.run(folder, lacks_skipped_frames, source.job["settings"]):
             return _SKIPPED_MISSING
         if not source.output:
-            return MISSING if await drives.run(folder, _missing_in_shared_folder, source) else ""
+            return MISSING if await drives.run(folder, missing_in_shared_folder, source) else ""
         made = [as_record(one, MadeFile) async for one in self.farm.job_outputs(source.job_id)]
         newest = {one.path: one for one in sorted(made, key=lambda one: one.at)}
         frames = source.folders[0] if source.has_own_folder else Path(source.output_path).parent
@@ -503,7 +497,7 @@ class Comparison:
         # If the job's frames stay, only they are checked. Otherwise its video is the main result.
         if not any(map(is_frame_of_video, newest)):
             kept = [one for one in kept if one.frame is not UNSET] or kept
-        if await drives.run(folder, _lost_files, source.output, kept):
+        if await drives.run(folder, lost_files, source.output, kept):
             return MISSING
         return REPLACED if any(one.replaced for one in kept) else ""
 
@@ -515,7 +509,7 @@ class Comparison:
             one
             for one in self.sources.find(jobs=awaited_ids(source.job), paths=folders)
             if one.job_id != source.job_id
-            if any(is_inside(read, saved) for read in folders for saved in _result_folders(one))
+            if any(is_inside(read, saved) for read in folders for saved in result_folders(one))
         ]
 
     def _changed_files(
@@ -528,7 +522,7 @@ class Comparison:
         """Map the `path_key` of each changed, missing or new file to a phrase. Blocks."""
         change_of = partial(self._files.change, source)
         changes = {os.fsdecode(file.path): change_of(file, sha) for file, sha in source.files}
-        folders = _result_folders(source)
+        folders = result_folders(source)
         makers = (one.job["settings"] for one in (source, later) if one)
         own = {path_key(path) for settings in makers for path in fixed_outputs(settings)}
         for path, search in new_files((file.path for file, _ in source.files), source.searches):
@@ -585,112 +579,9 @@ def _named(frames: Collection[int]) -> str:
     return f"frame{'s' * (len(frames) > 1)} {join_names(format_frames(frames).split(','))}"
 
 
-def _differences(
-    job_type: str, wanted: Recipe, source: JobSource, defaults: Mapping[str, Any]
-) -> list[str]:
-    """Name the settings in which an earlier job differs from a request.
-
-    A request that names no output also accepts a job that saved at the scene's own output path,
-    as jobs from the add-on do.
-    """
-    if job_type != source.job["type"]:
-        return ["job type"]
-    earlier = source.recipe
-    if wanted.labels != earlier.labels:
-        return differing_keys(wanted.labels, earlier.labels)
-    asked = {key: defaults.get(key) for key in earlier.settings} | {**wanted.settings}
-    had = {**source.job["settings"], **earlier.settings}
-    found = differing_keys(
-        {key: _comparable(one) for key, one in asked.items()},
-        {key: _comparable(had.get(key)) for key in asked},
-    )
-    found += differing_keys(wanted.overrides, earlier.overrides)
-    found += sorted((wanted.each.keys() ^ earlier.each.keys()) - {"variant"})
-    if wanted.scene_output and not earlier.scene_output:
-        found.append("output")
-    if not {*map(_comparable, wanted.whole_folders)} <= {*map(_comparable, earlier.whole_folders)}:
-        found.append("folders")
-    return found
-
-
-def differing_settings(one: JobSource, other: JobSource) -> set[str]:
-    values = ({k: _comparable(v) for k, v in each.job["settings"].items()} for each in (one, other))
-    return {*differing_keys(*values)}
-
-
-def _comparable(value: object) -> object:
-    """Normalise a setting, so that all empty values, and all spellings of a Windows path, match."""
-    if isinstance(value, str) and is_windows_path(value):
-        return ntpath.normcase(value)
-    return value or None
-
-
-def differing_keys(one: Mapping[str, Any], other: Mapping[str, Any]) -> list[str]:
-    # The trip through JSON turns tuples into lists, so that both compare equal.
-    one, other = msgspec.json.decode(msgspec.json.encode([one, other]))
-    return sorted(key for key in {*one, *other} - _SAME_PICTURES if one.get(key) != other.get(key))
-
-
 def _waits_for_all(source: JobSource) -> bool:
     """Return whether a job waits for whole jobs, rather than frame by frame.
 
     A job that waits frame by frame may end before the awaited job, so their times prove nothing.
     """
     return not any(one.get("by_frame") for one in source.job["conditions"]["after"])
-
-
-def _result_folders(source: JobSource) -> list[str]:
-    """Return a job's result folders, except any that contains its .blend and thus inputs, too."""
-    return [one for one in source.folders if not is_inside(source.wanted.blendfile, one)]
-
-
-def fixed_outputs(settings: Mapping[str, Any]) -> list[str]:
-    """Return the paths of a job's results; the list is empty if each job gets a new folder."""
-    path, frames = settings.get(OUTPUT_PATH_SETTING), settings.get("frames")
-    if not (path and frames) or "{timestamp}" in path:
-        return []
-    files = output_files(settings, parse_frames(str(frames)))
-    return [*files.results, *files.passes]
-
-
-def _lost_files(folder: str, made: Sequence[MadeFile]) -> list[MadeFile]:
-    """Return the delivered results that are gone, or empty as after a failed copy. Blocks."""
-    files = {f"{folder}/{one.saved_as or one.path}": one for one in made if one.home}
-    lost = []
-    for path, file in drives.each(files.items()):
-        try:
-            if not Path(path).stat().st_size and file.size:
-                lost.append(file)
-        except FileNotFoundError, NotADirectoryError:
-            lost.append(file)
-        except OSError:  # A locked or unreadable file may still be there.
-            continue
-    return lost
-
-
-def _lacks_skipped_frames(settings: Mapping[str, Any]) -> bool:
-    """Return whether a frame that a job skipped is deleted, or an empty placeholder. Blocks."""
-    if not (skipped := settings.get("skipped_frames")):
-        return False
-    found = set()
-    for path, frame in output_files(settings, frames := parse_frames(skipped)).frames.items():
-        drives.progress()
-        with suppress(OSError):
-            found |= {frame} if Path(path).stat().st_size else set()
-    return len(found) < len(frames)
-
-
-def _missing_in_shared_folder(source: JobSource) -> list[str]:
-    """Return the expected results that a job's shared folder lacks. Blocks.
-
-    The farm has no list of such results, and a job type may choose other names. So if none of the
-    expected names exists, any file in the folder is accepted.
-    """
-    settings = dict(source.job["settings"])
-    if source.has_own_folder:
-        settings[OUTPUT_PATH_SETTING] = f"{source.folders[0]}/{Path(source.output_path).name}"
-    expected = fixed_outputs(settings)
-    missing = [one for one in drives.each(expected) if not os.path.exists(one)]  # noqa: PTH110 -- raises nothing
-    if missing and missing == expected and not source.recipe.scene_output:
-        return [] if any(files_below(source.folders[0])) else missing
-    return missing
