@@ -15,6 +15,11 @@ class JobMethods(BaseClient):
         """Return all job types, sorted by name."""
         return list((await self._json(routes.GET_JOB_TYPES))["job_types"])
 
+    async def script_digests(self) -> dict[str, str]:
+        """Return the digest of each job type's script, by the type's name."""
+        states = await self.call(routes.FETCH_JOB_TYPE_STATES)
+        return {one.name: one.digest for one in states.job_types}
+
     async def job_type(self, name: str) -> AnyJson:
         return await self._json(routes.GET_JOB_TYPE, name)
 

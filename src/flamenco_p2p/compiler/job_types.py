@@ -5,7 +5,7 @@ The folders are read for every request, so that changes to scripts take effect a
 
 import hashlib
 import os
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -103,6 +103,11 @@ def script_digest(paths: Sequence[Path], folders: Sequence[Path]) -> str:
         except UnreadableScript as error:
             digest.update(f"{path}\0{error}\0".encode("utf-8", "replace"))
     return digest.hexdigest()
+
+
+def code_digest(texts: Iterable[str]) -> str:
+    """Return a digest of source files that is the same on every machine, whatever its line ends."""
+    return hashlib.sha256(repr([text.splitlines() for text in texts]).encode()).hexdigest()
 
 
 def _size(path: Path) -> int:

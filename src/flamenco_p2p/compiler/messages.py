@@ -87,6 +87,7 @@ class JobType(Struct, tag="Described", frozen=True):
     description: str
     etag: str
     raw: bytes  # the JSON text of Flamenco's AvailableJobType, with the etag
+    digest: str  # of the script and the modules that it has loaded; the etag covers only `raw`
     warnings: tuple[str, ...] = ()  # for the script's author
 
 

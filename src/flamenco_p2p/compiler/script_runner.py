@@ -147,7 +147,9 @@ class Engine:
     ) -> None:
         """Run the script. Raises `ScriptError` if it cannot be parsed or fails."""
         self._limits = limits
+        self._file = script.file
         self._name = job_types.job_type_name(script.file)
+        self._texts = {**modules, script.file: script.text}
         self._budget_s = limits.describe_time_s
         self._deadline_s = time.process_time() + self._budget_s
         self._context = quickjs.Context()
@@ -181,7 +183,11 @@ class Engine:
         etag = hashlib.sha1(unsigned, usedforsecurity=False).hexdigest()
         # Keys are sorted and quotes in texts escaped, so the first match is the job type's own.
         raw = unsigned.replace(b'"etag":""', f'"etag":"{etag}"'.encode(), 1)
-        return JobType(self._name, answer["label"], answer["description"], etag, raw)
+        digest = job_types.code_digest(self._texts[file] for file in self._loaded_files())
+        return JobType(self._name, answer["label"], answer["description"], etag, raw, digest)
+
+    def _loaded_files(self) -> list[str]:
+        return [self._file, *self._call("modules")]
 
     def compile(self, request: CompileRequest) -> messages.Compiled:
         """Call compileJob, wait for its promises, and check the result. Call `describe` first."""

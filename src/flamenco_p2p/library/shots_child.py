@@ -18,7 +18,7 @@ import msgspec
 from msgspec import structs
 
 from flamenco_p2p.common.errors import FarmError
-from flamenco_p2p.common.machine.blender_variables import COLOUR_VARIABLES
+from flamenco_p2p.common.machine.blender_variables import COLOUR_VARIABLES, colour_variables
 from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.library.job_builder import JobRequest
 from flamenco_p2p.library.set_submission import plan
@@ -127,8 +127,10 @@ async def _run(order: ShotsOrder, pipe: int) -> None:
 def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C the node ends, and stops this process
     order = msgspec.json.decode(sys.stdin.buffer.readline(), type=ShotsOrder)
-    if (profile := order.wanted.profile) is not None and profile.colours:
-        os.environ.update(dict.fromkeys(COLOUR_VARIABLES, profile.colours))  # for reading scenes
+    if (profile := order.wanted.profile) is not None:  # the artist's colours, not the node's
+        for name in COLOUR_VARIABLES:
+            os.environ.pop(name, None)
+        os.environ.update(colour_variables(profile.colours))
     # On Windows, a pending read of stdin would block imports and the start of programs.
     pipe = os.dup(0)
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)

@@ -39,12 +39,16 @@ async def find_profile(
 
     `blender` is the command that starts Blender. If Blender fails, no add-ons are reported.
     """
-    colours = await asyncio.to_thread(chosen_colours, os.environ, saved_by)
-    if colours and "://" not in colours:
-        colours = str(await asyncio.to_thread(Path(colours).absolute))
+    colours = await asyncio.to_thread(artists_colours, saved_by)
     if not blender or not await asyncio.to_thread(_may_have_addons, Path(blender[0])):
         return BlenderProfile(colours=colours)
     return BlenderProfile(colours=colours, addons=await _ask(blender, blendfile))
+
+
+def artists_colours(series: tuple[int, ...]) -> str:
+    """Return the colour configuration that a job from this process gets, or "". Blocks."""
+    colours = chosen_colours(os.environ, series)
+    return str(Path(colours).absolute()) if colours and "://" not in colours else colours
 
 
 def _may_have_addons(program: Path) -> bool:

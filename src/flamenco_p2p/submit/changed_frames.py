@@ -455,7 +455,7 @@ async def _prove(
     if new.job.get("type") != DEFAULT_JOB_TYPE:
         return _Proof(set(), [], "Frames of this job type cannot be compared.")
     found, settings = await comparison.changes(old), differing_settings(old, new)
-    others = [*found.others, *other_surroundings(old, new)]
+    others = [*found.others, *other_surroundings(old, new), *await comparison.other_tools(old)]
     if old.job.get("blender") != new.job.get("blender"):
         others.append("the version of Blender changed")
     if not (others or found.scene.named) and (keys := sorted(settings - BESIDES_PICTURES)):

@@ -7,6 +7,7 @@ counts as out of date.
 
 import hashlib
 import os
+import re
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -66,6 +67,7 @@ class JobSource(Struct, frozen=True, kw_only=True, dict=True):
     # The artist has asked to keep these frames, although their pictures may have changed.
     stale_frames: str = ""
     reverted_ms: int = 0  # This is when the artist last went back to this version; 0 means never.
+    script: str = ""  # This is the digest of the job type's script, if it is known.
 
     @classmethod
     def of_request(cls, wanted: SubmissionWanted) -> JobSource:
@@ -98,8 +100,13 @@ class JobSource(Struct, frozen=True, kw_only=True, dict=True):
         Files from before Blender 5 differ after each save. Job types other than the default may
         read data that a render ignores.
         """
-        series = str(self.job.get("blender", {}).get("version", "5")).partition(".")[0]
-        return self.job.get("type") == DEFAULT_JOB_TYPE and series not in ("2", "3", "4")
+        return self.job.get("type") == DEFAULT_JOB_TYPE and self.saved_by >= (5, 0)
+
+    @property
+    def saved_by(self) -> tuple[int, ...]:
+        """The series of Blender that has saved the job's .blend; 5.0 if the request names none."""
+        version = str(self.job.get("blender", {}).get("version", "5.0"))
+        return tuple(int(number) for number in re.findall("[0-9]+", version)[:2])
 
     @property
     def frames(self) -> set[int]:
@@ -130,7 +137,7 @@ class JobSource(Struct, frozen=True, kw_only=True, dict=True):
 def source_of(
     job: Job, wanted: SubmissionWanted, scan: ScanResult, stored: Mapping[str, Blob], *,
     output: str, temporary: Path, scanned_ms: int, blob_path: Callable[[Blob], str] | None,
-    stale_frames: str,
+    stale_frames: str, script: str,
 ) -> JobSource:  # fmt: skip
     """Return the record of a job that was just submitted.
 
@@ -155,6 +162,7 @@ def source_of(
     return JobSource(
         job_id=job.id,
         stale_frames=stale_frames,
+        script=script,
         scanned_ms=scanned_ms,
         wanted=wanted,
         overrides=dict(job.overrides),

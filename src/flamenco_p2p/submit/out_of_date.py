@@ -39,6 +39,7 @@ from flamenco_p2p.rules.frames.blender_arguments import is_frame_of_video
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames, parse_frames
 from flamenco_p2p.store.local.digests import FileVersion
 from flamenco_p2p.submit import inventories
+from flamenco_p2p.submit.artist_blender import artists_colours
 from flamenco_p2p.submit.blend.inventory_messages import SceneChanges
 from flamenco_p2p.submit.blend.searches import changed_reads, new_files, path_key
 from flamenco_p2p.submit.context import awaited_ids
@@ -125,6 +126,7 @@ class Comparison:
     _finished: dict[str, FinishedFrames] = field(default_factory=dict)
     _changes: dict[tuple[str, str], FileChanges] = field(default_factory=dict)
     _details: dict[str, JobDetails] = field(default_factory=dict)
+    _scripts: dict[str, str] = field(default_factory=dict)
     _files: PresentFiles = field(init=False)
 
     def __post_init__(self) -> None:
@@ -150,11 +152,31 @@ class Comparison:
             )
             if isinstance(last, str):
                 found = [last]
-            elif not (found := await self.of_job(last) or await self.other_frames(last, earlier)):
+            elif not (found := await self._since(last) or await self.other_frames(last, earlier)):
                 current.append(last)
             causes += found
             due += [labels] if found else []
         return Verdict([*dict.fromkeys(causes)], current, due)
+
+    async def _since(self, source: JobSource) -> list[str]:
+        """Return what a new job from this process would have otherwise than an earlier job."""
+        causes = [*await self.of_job(source), *await self.other_tools(source)]
+        colours = await asyncio.to_thread(artists_colours, source.saved_by)
+        if path_key(colours) != path_key(source.wanted.profile.colours):
+            causes.append("the colour configuration changed")
+        return causes
+
+    async def other_tools(self, source: JobSource) -> list[str]:
+        """Return phrases if the farm would now use another Blender or script for a job."""
+        if await self.status(source.job_id) == "deleted":
+            return []
+        causes = []
+        if series := (await self.details(source.job_id)).other_blender:
+            causes.append(f"the farm now renders it with Blender {series}")
+        self._scripts = self._scripts or await self.farm.script_digests()
+        if source.script not in ("", self._scripts.get(source.job["type"])):
+            causes.append("the job type changed")
+        return causes
 
     async def outdated_scenes(self, path: Path) -> list[str]:
         """Return a .blend's scenes whose last job is out of date; none unless several had jobs."""

@@ -8,6 +8,7 @@ import asyncio
 import logging
 import math
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence, Set
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import chain, repeat
@@ -339,13 +340,16 @@ class SubmissionRun:
             query = {"keep": "true"} if "keep" in job else {}
             send = partial(farm.send, routes.SUBMIT_JOB, body=job, key=self.key, query=query)
             reply = await self._retry(send)
+            script = ""
+            with suppress(FarmError):  # The job exists now, so its submission must not fail.
+                script = (await farm.script_digests()).get(job["type"], "")
             job_id, files = reply.record.id, job.get("storage", {}).get("files")
             if files and "home" not in files:
                 await self._retry(lambda: farm.report_job_files(self._context.target.node, job_id))
             self._source = await asyncio.to_thread(
                 job_sources.source_of, reply.record, self._request, scan, self._stored,
                 output=self._output, temporary=self._folder, scanned_ms=self._began_ms,
-                blob_path=self._context.blob_path, stale_frames=self._stale_frames,
+                blob_path=self._context.blob_path, stale_frames=self._stale_frames, script=script,
             )  # fmt: skip
             await self._record(job_sources.HASHED_AT_ONCE_BYTES)
             if self.state == "aborted":

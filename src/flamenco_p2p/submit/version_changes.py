@@ -19,9 +19,11 @@ from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.store.local.digests import FileVersion
 from flamenco_p2p.submit import inventories
 from flamenco_p2p.submit.blend.inventory_messages import SceneChanges
+from flamenco_p2p.submit.blend.searches import folders_read, path_key, read_names
+from flamenco_p2p.submit.differing_settings import differing_keys, differing_settings
 from flamenco_p2p.submit.earlier_versions import BESIDES_PICTURES, FILE_NAME, other_surroundings
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
-from flamenco_p2p.submit.out_of_date import Comparison, differing_keys, differing_settings
+from flamenco_p2p.submit.out_of_date import Comparison
 from flamenco_p2p.system.disk import read_json, write_quickly
 
 _MOST_NAMED: Final = 3
@@ -79,6 +81,8 @@ async def _causes(sources: JobSources, old: JobSource, new: JobSource) -> list[s
         files -= blends
     in_files = [f"{_name(path)} changed" for path in sorted(files)]
     is_explained = bool(in_scene or blends & files)
+    in_files += (f"{name} is new" for name in _only_in(new, old, is_scene_changed=is_explained))
+    in_files += (f"{name} is gone" for name in _only_in(old, new, is_scene_changed=is_explained))
     in_request = _changes_of_request(old, new, is_scene_changed=is_explained)
     return [*dict.fromkeys((*in_scene, *in_files, *in_request))]
 
@@ -112,6 +116,20 @@ def _changed_files(old: JobSource, new: JobSource) -> set[bytes]:
     return {file.path for file, sha in new.files if file.path in before and differs(file, sha)}
 
 
+def _only_in(one: JobSource, other: JobSource, *, is_scene_changed: bool) -> Iterator[str]:
+    """Yield the names of the files that one job has, and that the other one lacked.
+
+    A changed scene explains other files by itself, except those that the other job has looked for.
+    """
+    known = {file.path for file, _ in other.files}
+    looked_for = read_names((), other.searches)
+    for path in sorted({file.path for file, _ in one.files} - known):
+        folder, name = os.path.split(os.fsdecode(path))
+        was_missed = folders_read(looked_for, {path_key(folder): [name]})
+        if (was_missed or not is_scene_changed) and not one.is_its_blend(os.fsdecode(path)):
+            yield _name(path)
+
+
 def _changes_of_request(old: JobSource, new: JobSource, *, is_scene_changed: bool) -> Iterator[str]:
     """Yield phrases for changed frames, overrides, settings and add-ons.
 
@@ -125,6 +143,8 @@ def _changes_of_request(old: JobSource, new: JobSource, *, is_scene_changed: boo
     for key in (*differing_keys(old.overrides, new.overrides), *sorted(settings)):
         yield f"{key} changed"
     yield from other_surroundings(old, new)
+    if old.script and new.script and old.script != new.script:
+        yield "the job type changed"
 
 
 def _name(path: bytes) -> str:

@@ -39,6 +39,7 @@ class JobDetails(jobs.Job, frozen=True, kw_only=True, omit_defaults=True):
     in its results, such as the preview video, in sentences. `warnings`: what its submitter knew,
     such as missing files. `earlier_results`: those that are older than its `overrides`, if any.
     `frame`: Blender's progress, while one machine renders the job and has only one frame or image.
+    `other_blender`: the series that a new job would get, if it is not the one of this job's frames.
     """
 
     tasks: dict[TaskStatus, int]
@@ -53,6 +54,7 @@ class JobDetails(jobs.Job, frozen=True, kw_only=True, omit_defaults=True):
     finished_again: int | UnsetType = UNSET  # frames that are made from raw passes
     earlier_results: job_reports.EarlierResults | UnsetType = UNSET
     frame: farm_jobs.FrameProgress | UnsetType = UNSET
+    other_blender: str = ""
 
 
 class JobCounts(Struct, frozen=True, kw_only=True):

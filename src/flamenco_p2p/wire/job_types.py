@@ -78,11 +78,15 @@ class AvailableJobType(Struct, frozen=True, kw_only=True):
 
 
 class JobTypeState(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """A job type. `problem`: why it cannot be used, with the line of the script if known."""
+    """A job type. `problem`: why it cannot be used, with the line of the script if known.
+
+    `digest`: changes with the script, and with the modules that it requires at its start.
+    """
 
     name: str
     label: str = ""
     description: str = ""
+    digest: str = ""
     problem: str = ""
 
 

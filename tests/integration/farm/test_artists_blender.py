@@ -138,6 +138,13 @@ def series() -> str:
     return ".".join(version.split(".")[:2])
 
 
+def write_colours(folder: Path, view: str = "Standard") -> Path:
+    (folder / "tables").mkdir()
+    (folder / "tables/my curve.spi1d").write_text(CURVE)
+    (config := folder / "config.ocio").write_text(COLOURS.replace("Standard", view))
+    return config
+
+
 def looks_as(one: Path, other: Path) -> bool:
     with Image.open(one) as first, Image.open(other) as second:
         difference = ImageChops.difference(first.convert("RGB"), second.convert("RGB"))
@@ -181,9 +188,7 @@ def test_frames_are_those_of_the_artists_blender(
 
 
 def test_the_video_of_exr_frames_has_the_artists_colours(farm: Farm, tmp_path: Path) -> None:
-    (tmp_path / "tables").mkdir()
-    (tmp_path / "tables/my curve.spi1d").write_text(CURVE)
-    (tmp_path / "config.ocio").write_text(COLOURS.replace("Standard", "Show"))
+    write_colours(tmp_path, "Show")
     empty = 'bpy.data.objects["Cube"].hide_render = True'
     (tmp_path / "make.py").write_text(SCENE.format(empty).replace("Standard", "Show"))
     artist, scene = Artist(tmp_path, {"OCIO": str(tmp_path / "config.ocio")}), "scene.blend"

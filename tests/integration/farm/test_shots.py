@@ -19,11 +19,22 @@ from flamenco_p2p.submit import job_settings
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.studio import NO_VIDEO, ONE_TRY, P2P, patiently, save_scenes
 from tests.integration.farm.terminal import LIMIT_S, Farm
+from tests.integration.farm.test_artists_blender import write_colours
 from tests.support.projects.shots import make_film, paint, save_templates
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_nodes")]
 
 Film = Callable[..., Path]
+
+WITH_OWN_PRIORITY = """
+const simple = require("flamenco-p2p/simple_blender_render.js");
+const priority = require("./priority.json");
+const JOB_TYPE = { ...simple.JOB_TYPE, label: "Mine" };
+function compileJob(job) {
+  job.priority = priority;
+  simple.compileJob(job);
+}
+"""
 
 
 @pytest.fixture(scope="module")
@@ -133,6 +144,43 @@ def test_drafts_other_settings_and_lost_jobs_do_not_count(farm: Farm, film: Film
     assert out_of_date(farm) == ["the last job is canceled"]
     farm.run("delete", job, "--yes")
     assert out_of_date(farm) == ["the last job is deleted"]
+
+
+def test_another_colour_configuration_makes_a_shot_out_of_date(
+    farm: Farm, film: Film, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    config = write_colours(film(a="wood").parent)
+    submit(farm)
+    monkeypatch.setenv("OCIO", str(config))
+    assert out_of_date(farm) == ["the colour configuration changed"]
+
+
+def test_another_script_of_the_job_type_makes_a_shot_out_of_date(farm: Farm, film: Film) -> None:
+    film(a="wood")
+    (scripts := farm.data_dir / "job-types").mkdir(exist_ok=True)
+    (scripts / "mine.js").write_text(WITH_OWN_PRIORITY)
+    (scripts / "priority.json").write_text("40")
+    job = submit(farm, "--type", "mine")["a"]
+    (scripts / "unused.json").write_text("1")
+    assert out_of_date(farm, "--type", "mine") == []
+    (scripts / "priority.json").write_text("60")
+    assert out_of_date(farm, "--type", "mine") == causes(farm, job) == ["the job type changed"]
+
+
+def test_a_version_names_the_texture_that_was_taken_away_or_put_back(
+    farm: Farm, film: Film
+) -> None:
+    wood = film(a="wood") / "wood.png"
+
+    def changes_of_new_version() -> str:
+        job = farm.answer("submit", "shots/a.blend", "--missing-ok", "--wait", *NO_VIDEO)
+        return ask(farm, "GET", f"/jobs/{job['id']}/version").json().get("changes", "")
+
+    assert changes_of_new_version() == ""
+    wood.unlink()
+    assert changes_of_new_version() == "wood.png is gone"
+    paint(wood, "red")
+    assert changes_of_new_version() == "wood.png is new"
 
 
 def test_rendering_again_says_that_it_drops_a_later_override(farm: Farm, film: Film) -> None:

@@ -347,7 +347,10 @@ async def fetch_job_type_states(farm: Farm) -> job_types.JobTypeStates:
     return job_types.JobTypeStates(
         job_types=[
             job_types.JobTypeState(
-                name=name, label=job_type.label, description=job_type.description
+                name=name,
+                label=job_type.label,
+                description=job_type.description,
+                digest=job_type.digest,
             )
             if isinstance(job_type, JobType)
             else job_types.JobTypeState(name=name, problem=job_type.problem)

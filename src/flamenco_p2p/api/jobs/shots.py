@@ -66,7 +66,8 @@ async def fetch_job_changes(request: web.Request, farm: Farm, job_id: JobId) -> 
     async with comparing(farm, job_id) as (comparison, source):
         if source is None:
             return wire.JobChanges()
-        newer, causes = await comparison.newer(source), await comparison.of_job(source)
+        newer = await comparison.newer(source)
+        causes = [*await comparison.of_job(source), *await comparison.other_tools(source)]
         again = structs.replace(source.wanted, only_frames="")
         can_keep = causes and source.job["type"] == DEFAULT_JOB_TYPE
         version = await changed_frames.new_version(comparison, again) if can_keep else None

@@ -35,6 +35,11 @@ def chosen_colours(environ: Mapping[str, str], series: tuple[int, ...]) -> str:
     return "" if os.path.isdir(folder / "scripts/modules/bpy") and not is_other else named  # noqa: PTH112 -- this raises no errors
 
 
+def colour_variables(config: str) -> dict[str, str]:
+    """Return the variables that give Blender a colour configuration; none for its usual one."""
+    return dict.fromkeys(COLOUR_VARIABLES, config) if config else {}
+
+
 def for_other_programs(environ: Mapping[str, str]) -> dict[str, str]:
     """Return a Blender's variables without those that would mislead another one, or a Python."""
     kept = {name: value for name, value in environ.items() if not _OF_ONE_BLENDER.fullmatch(name)}

@@ -241,5 +241,5 @@
     begun = true;
   };
 
-  Object.assign(runtime, { evaluateGlobally, sources, printed, begun: () => begun });
+  Object.assign(runtime, { evaluateGlobally, modules, sources, printed, begun: () => begun });
 })

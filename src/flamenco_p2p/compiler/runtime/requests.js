@@ -247,6 +247,7 @@
     compile: (text) => compile(JSON.parse(text)),
     finish,
     printed: () => printed,
+    modules: () => [...runtime.modules.keys()],
     sources: () => sources,
     begun,
   };

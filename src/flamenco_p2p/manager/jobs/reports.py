@@ -51,7 +51,7 @@ from flamenco_p2p.rules.jobs.estimates import rendering_report
 from flamenco_p2p.rules.jobs.final_video import JobVideos
 from flamenco_p2p.rules.jobs.job_summary import RUNS_SCRIPT, was_stopped
 from flamenco_p2p.rules.jobs.job_views import JobFacts, job_view
-from flamenco_p2p.rules.jobs.one_blender import other_choice, version_remark
+from flamenco_p2p.rules.jobs.one_blender import other_choice, other_series, version_remark
 from flamenco_p2p.rules.jobs.repairs import overrides_of, repair_of_failure
 from flamenco_p2p.rules.jobs.scheduling import can_render, is_schedulable
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
@@ -119,6 +119,7 @@ class JobReports(ManagerPart):
             finished_again=facts.finished_again or UNSET,
             earlier_results=facts.earlier_results or UNSET,
             frame=self._only_frame(job) or UNSET,
+            other_blender=other_series(job, self._live_state.workers.values()),
         )
 
     async def with_results(self, facts: JobFacts) -> JobFacts:

@@ -19,7 +19,7 @@ from flamenco_p2p.farm.devices import feature_names
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_decisions import ChooseBlender
 from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender, Job
-from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.farm.statuses import JobStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.rules.jobs.blender_needs import lacking_features, version_fits
 from flamenco_p2p.rules.jobs.scheduling import can_render
@@ -111,6 +111,20 @@ def other_choice(job: Job, workers: Collection[Worker]) -> ChooseBlender | None:
     need = job.spec.blender
     best = None if need is None else _most_common(job, need, workers, frozenset())
     return None if best is None else ChooseBlender(job=job.id, blender=best)
+
+
+def other_series(job: Job, workers: Collection[Worker]) -> str:
+    """Return the series that a job would get if it were submitted again; "" for that of its frames.
+
+    Machines that are only switched off change nothing: the series must lose with them, too.
+    """
+    need = job.spec.blender
+    if need is None or need.chosen is None:
+        return ""
+    all_on = [structs.replace(one, status=WorkerStatus.AWAKE) for one in workers]
+    choices = (_most_common(job, need, some, frozenset()) for some in (workers, all_on))
+    series = [one.series for one in choices if one is not None]
+    return series[0] if series and need.chosen.series not in series else ""
 
 
 def _has_blender_for(job: Job, worker: Worker) -> bool:

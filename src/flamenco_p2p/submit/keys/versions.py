@@ -58,7 +58,9 @@ async def versions_for_keys(comparison: Comparison, new: JobSource, most: int) -
 
 async def _still_counts(comparison: Comparison, old: JobSource) -> bool:
     is_deleted = await comparison.status(old.job_id) == "deleted"
-    return not (is_deleted or await comparison.other_overrides(old))
+    return not (
+        is_deleted or await comparison.other_overrides(old) or await comparison.other_tools(old)
+    )
 
 
 async def _has_pictures_for(

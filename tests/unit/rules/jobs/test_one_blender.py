@@ -18,6 +18,7 @@ from flamenco_p2p.rules.jobs.one_blender import (
     can_go_on,
     is_settled,
     next_choice,
+    other_series,
     version_remark,
 )
 from flamenco_p2p.store.released import format_needs, join_needs, parse_needs
@@ -259,3 +260,21 @@ def test_people_learn_why_a_much_newer_blender_renders_their_file(other: Worker,
     remark = version_remark(newer, [machine("5.0"), other])
     assert remark.startswith(f"Blender 5.0 was chosen for this file of Blender 3.4, as {why}. ")
     assert version_remark(job(chosen="3.6@1"), []) == version_remark(job(), []) == ""
+
+
+@pytest.mark.parametrize(
+    ("on", "off", "other"),
+    [
+        pytest.param(["5.3"], [], "5.3", id="the farm was upgraded"),
+        pytest.param(["5.3", "5.3"], ["5.2"], "5.3", id="one old laptop is left"),
+        pytest.param([], ["5.3"], "5.3", id="all machines are off"),
+        pytest.param(["5.2", "5.3"], [], "", id="it would be chosen again"),
+        pytest.param(["5.3"], ["5.2"], "", id="its machine is only off"),
+        pytest.param(["5.2"], ["5.3", "5.3"], "", id="it would be chosen today"),
+    ],
+)
+def test_a_job_would_get_another_series_only_if_its_own_has_lost_for_good(
+    on: list[str], off: list[str], other: str
+) -> None:
+    workers = [*map(machine, on), *(machine(one, status=WorkerStatus.OFFLINE) for one in off)]
+    assert other_series(job("5.2", "5.2@1"), workers) == other
