@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from flamenco_p2p.common.machine.blender_variables import COLOUR_VARIABLES
+from flamenco_p2p.common.machine.blender_variables import colour_variables
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.system.disk import read_json
@@ -22,4 +22,4 @@ def profile_of_checkout(checkout: str) -> tuple[Sequence[str], Mapping[str, str]
     if colours and "://" not in colours:
         colours = str(description.parent / colours)
     call = call_arguments(calls.use_profile, str(description))
-    return ("--factory-startup", *call), dict.fromkeys(COLOUR_VARIABLES, colours) if colours else {}
+    return ("--factory-startup", *call), colour_variables(colours)

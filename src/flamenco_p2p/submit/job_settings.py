@@ -269,7 +269,7 @@ class OpenScene:
 
 @asynccontextmanager
 async def running_blender(
-    argv: Sequence[str], log: Path, variables: Mapping[str, str] | None = None
+    argv: Sequence[str], log: Path, environ: Mapping[str, str] = os.environ
 ) -> AsyncIterator[asyncio.subprocess.Process]:
     """Run Blender, and kill it when this context ends. Raises `Refused` if it cannot be started.
 
@@ -283,7 +283,7 @@ async def running_blender(
                 stdin=asyncio.subprocess.PIPE,
                 stdout=output,
                 stderr=output,
-                env={**os.environ, **(variables or {}), **temporary},
+                env={**environ, **temporary},
                 start_new_session=sys.platform != "win32",
             )
         except OSError as error:

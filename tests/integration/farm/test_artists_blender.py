@@ -200,3 +200,19 @@ def test_the_video_of_exr_frames_has_the_artists_colours(farm: Farm, tmp_path: P
         grey = pytest.approx(expected.getpixel((48, 27))[:3], abs=4)
     assert colours(next(tmp_path.rglob("*.mp4"))) == [grey]
     assert '"view_transform": "Show"' in job["settings"]["view_settings"]
+
+
+def test_a_machines_own_colours_do_not_reach_a_job_that_has_none(
+    stopped: Farm, tmp_path: Path
+) -> None:
+    with pytest.MonkeyPatch.context() as machine:
+        machine.setenv("OCIO", str(write_colours(tmp_path)))
+        stopped.start()
+    (tmp_path / "make.py").write_text(SCENE.format(""))
+    artist = Artist(tmp_path, {})
+    del artist.variables["HOME"], artist.variables["XDG_CACHE_HOME"]
+    artist.blender("--factory-startup", "-P", "make.py", "-o", f"{tmp_path}/expected", "-f", "1")
+    for way in ("peer", "shared"):
+        job = ("--frames=1", "--set=fps=0", "--way", way, "--output", way, "--wait")
+        stopped.run("submit", "scene.blend", *job)
+        assert looks_as(next((tmp_path / way).rglob("*.png")), tmp_path / "expected0001.png")

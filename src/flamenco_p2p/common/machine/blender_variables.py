@@ -40,6 +40,16 @@ def colour_variables(config: str) -> dict[str, str]:
     return dict.fromkeys(COLOUR_VARIABLES, config) if config else {}
 
 
+def environment_with(variables: Mapping[str, str]) -> dict[str, str]:
+    """Return the environment of a job's Blender: its colours come from `variables` alone."""
+    own = {name: one for name, one in os.environ.items() if name not in COLOUR_VARIABLES}
+    return {**own, **variables}
+
+
+def machines_colours() -> dict[str, str]:
+    return {name: one for name, one in os.environ.items() if name in COLOUR_VARIABLES}
+
+
 def for_other_programs(environ: Mapping[str, str]) -> dict[str, str]:
     """Return a Blender's variables without those that would mislead another one, or a Python."""
     kept = {name: value for name, value in environ.items() if not _OF_ONE_BLENDER.fullmatch(name)}

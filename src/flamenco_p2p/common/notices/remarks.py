@@ -77,9 +77,6 @@ NO_DEVICE_TYPE = row("no-device-type", "Blender lacks the job type's device",
     "The job type asks for {what}, which this Blender does not have.")
 COLOURS = row("colours", "Colours may differ",
     "Colours may differ, as Blender cannot use their configuration: {why}", section=_REPORTS)
-OWN_COLOURS = row("own-colours", "Colours may differ",
-    "The job has no OCIO configuration, but a machine has rendered with its own, so colours may "
-    "differ. Submit with the variable OCIO, or start flamenco-p2p there without it.")
 
 NOT_COPIED = row("not-copied", "The job did not copy a file",
     "Scripts or nodes look for “{path}”, which the job did not copy. Submit it again " + _ALSO_COPY,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
+OWN_COLOURS_KEY = "OCIO_configuration"  # a job's `view_settings` have it if its artist sets one
 REQUEST_FILE = "request.json"
 PICTURE_FILE = "picture.png"
 ANSWER_FILE = "answer.json"

@@ -38,6 +38,7 @@ from flamenco_p2p.rules.jobs.worker_commands import (
     commands_for_worker,
     has_braces_in_path,
     makes_video,
+    with_colours,
 )
 from flamenco_p2p.rules.plan.runs import BlenderId
 from flamenco_p2p.store.reads.farm import RejectionReason
@@ -269,6 +270,8 @@ class Dispatch(ManagerPart):
             settings = job.spec.settings
             add_frames = partial(add_rendered_frames, assignment.role, commands, settings=settings)
             commands = await self._reads.from_dependency_commands(assignment.task, add_frames)
+        if assignment.checkout is None and (job := self._live_state.jobs.get(assignment.task.job)):
+            commands = with_colours(commands, job.spec.settings)
         variables = self._settings.variables
         job = await self._reads.job(assignment.task.job) if has_braces_in_path(commands) else None
         name = "" if job is None else job.spec.name

@@ -18,6 +18,7 @@ from typing import Any, Final
 import msgspec
 
 from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.protocol.pictures import OWN_COLOURS_KEY
 from flamenco_p2p.farm.jobs import Overrides, OverrideValue
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.rules.frames.blender_arguments import render_commands_of_task
@@ -29,6 +30,8 @@ from flamenco_p2p.rules.settings.variables import VariableTable
 SCRIPT_PARAMETER: Final = "overrides"
 # A test frame that measures time for a deadline has its reduced sample count in this parameter.
 PROBE_PARAMETER: Final = "probeSamples"
+# This flag keeps a machine's own colour configuration from a job in a shared folder.
+USUAL_COLOURS_PARAMETER: Final = "usualColours"
 _CHOSEN_SCENE: Final = "bpy.context.window.scene = "
 
 VIDEO_COMMAND: Final = "frames-to-video"
@@ -65,6 +68,18 @@ def commands_for_worker(
                 parameters, platform=platform, job_name=job_name
             )
     return msgspec.json.encode(changed)
+
+
+def with_colours(commands: bytes, settings: bytes) -> bytes:
+    """Mark Blender's commands if a job's settings show that it has no colour configuration."""
+    view = msgspec.json.decode(settings).get("view_settings")
+    if not isinstance(view, str) or OWN_COLOURS_KEY in view:
+        return commands
+    parsed = msgspec.json.decode(commands)
+    for one in parsed:
+        if one["name"] in ("blender-render", VIDEO_COMMAND) and isinstance(one["parameters"], dict):
+            one["parameters"][USUAL_COLOURS_PARAMETER] = True
+    return msgspec.json.encode(parsed)
 
 
 def apply_overrides(

@@ -16,7 +16,10 @@ import msgspec
 from flamenco_p2p import clock
 from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.common.frames.output_files import format_of_frames, saves_only_passes
-from flamenco_p2p.common.machine.blender_variables import COLOUR_VARIABLES
+from flamenco_p2p.common.machine.blender_variables import (
+    colour_variables,
+    environment_with,
+)
 from flamenco_p2p.common.protocol.miniatures import MiniatureRequest
 from flamenco_p2p.common.protocol.shot_keys import KeyAnswer, KeyRequest
 from flamenco_p2p.farm.files import Blob
@@ -138,8 +141,7 @@ class KeyBlender:
     async def _laid_out(self, files: ShotFiles) -> AsyncIterator[_Setup]:
         workspaces, manifest = self._context.workspaces, files.manifest
         if workspaces is None or manifest is None:
-            colours = files.source.wanted.profile.colours
-            yield _Setup(variables=dict.fromkeys(COLOUR_VARIABLES, colours) if colours else {})
+            yield _Setup(variables=colour_variables(files.source.wanted.profile.colours))
             return
 
         name = f"keys-{format_id(clock.fresh_job_id())}"
@@ -186,7 +188,8 @@ class KeyBlender:
         async with temporary_folder(self._context.folder) as folder:
             argv = [*launch.argv, *call_arguments(calls.write_shot_keys, str(folder / _REQUEST))]
             began_s = clock.steady_s()
-            async with running_blender(argv, folder / _LOG, launch.variables) as process:
+            environ = environment_with(launch.variables)
+            async with running_blender(argv, folder / _LOG, environ) as process:
                 if process.stdin is not None:
                     # This byte makes Blender end when the pipe closes, as it does if this process
                     # crashes.

@@ -11,9 +11,11 @@ from flamenco_p2p import clock
 from flamenco_p2p.bundled_files import example_scene
 from flamenco_p2p.common.errors import InternalError, Refused, TemporarilyUnavailable
 from flamenco_p2p.common.formats.pixel_digests import pixel_digest
+from flamenco_p2p.common.machine.blender_variables import environment_with
 from flamenco_p2p.common.protocol.lines import SAME_PICTURES
 from flamenco_p2p.common.protocol.pictures import (
     ANSWER_FILE,
+    OWN_COLOURS_KEY,
     PICTURE_FILE,
     REQUEST_FILE,
     ComparisonRequest,
@@ -57,10 +59,12 @@ async def convert(blender: BlenderProgram, wanted: Conversion) -> tuple[bytes, s
 
         call = call_arguments(calls.convert_picture, str(folder))
         argv = (*blender.argv, "-b", "--factory-startup", *call)
+        # This machine's configuration may be the job's, but only if the job has one.
+        env = None if OWN_COLOURS_KEY in wanted.view else environment_with({})
         try:
             await asyncio.to_thread(_write_request, folder, wanted)
             async with asyncio.timeout(_CONVERSION_LIMIT_S):
-                await process.collect_output(argv, lines, keeps_priority=True)
+                await process.collect_output(argv, lines, env=env, keeps_priority=True)
         except (OSError, process.CannotStart) as error:
             why = str(error) or "it takes too long"
             raise TemporarilyUnavailable(f"Blender cannot convert the image: {why}.") from None

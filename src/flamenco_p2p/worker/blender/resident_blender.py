@@ -3,7 +3,6 @@
 import asyncio
 import json
 import math
-import os
 import secrets
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack
@@ -11,6 +10,7 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.machine.blender_variables import environment_with
 from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.common.protocol.frames import (
     END_BATCH,
@@ -351,7 +351,7 @@ class OpenBlender:
             on_start=self._handle_start,
             on_end=self._on_end,
             on_stdin=self._handle_stdin,
-            env=os.environ | dict(self.setup.variables),
+            env=environment_with(dict(self.setup.variables)),
             keeps_priority=True,
         )
 

@@ -3,7 +3,6 @@
 import ast
 import asyncio
 import hashlib
-import os
 from collections.abc import Mapping, Sequence
 from functools import partial
 from itertools import pairwise
@@ -11,7 +10,7 @@ from pathlib import PurePosixPath, PureWindowsPath
 from typing import Any, Final, NamedTuple
 
 from flamenco_p2p.common.frames.output_files import saves_only_passes
-from flamenco_p2p.common.machine.blender_variables import COLOUR_VARIABLES
+from flamenco_p2p.common.machine.blender_variables import machines_colours
 from flamenco_p2p.common.notices import Notice, errors, remarks
 from flamenco_p2p.common.protocol.frames import HoldRequest, ImageRequest, SceneRequest
 from flamenco_p2p.common.protocol.raw_passes import PassRequest
@@ -27,6 +26,7 @@ from flamenco_p2p.rules.frames.blender_arguments import render_commands, split_a
 from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
 from flamenco_p2p.rules.frames.overrides import is_override_script
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
+from flamenco_p2p.rules.jobs.worker_commands import USUAL_COLOURS_PARAMETER
 from flamenco_p2p.system import drives, resources
 from flamenco_p2p.worker.blender import devices, drawing, frame_files
 from flamenco_p2p.worker.commands.blender_run import (
@@ -209,7 +209,7 @@ async def _render(
     blendfile = parameters.text_or_empty("blendfile")
     args = parameters.text_list("args")
     own_args = parameters.arguments("exeArgs")
-    profile, variables = await _profile_of(context.folders)
+    profile, variables = await artist_profile(parameters, context.folders)
     setup = _drawing_setup(context.programs, program, own_args)
     has_factory_settings = "--factory-startup" in (*own_args, *profile)
     program = (
@@ -231,7 +231,6 @@ async def _render(
     request = split_frame_request([*own_args, *before], args) if blendfile else None
     outdated = await _outdated_frames(patterns, context, is_open=request is not None)
     frames = frame_files.count_frames(args)
-    await _remark_on_own_colours(context, is_at_risk=bool(frames) and not variables)
     device = device_choice if frames or parameters.optional_text("device") == "best" else ()
     saves = not (set(_OUTPUT).isdisjoint(args) or saves_only_passes(rules))
     file = _file_arguments(
@@ -321,15 +320,6 @@ def _drawing_setup(
     return (blender and blender.drawing) or drawing.DrawingSetup()
 
 
-async def _remark_on_own_colours(context: CommandContext, *, is_at_risk: bool) -> None:
-    """Remark that this machine's environment sets a colour configuration that the job lacks.
-
-    Only a job with copied files could have brought its own configuration.
-    """
-    if is_at_risk and context.folders is not None and any(map(os.getenv, COLOUR_VARIABLES)):
-        await context.remark(Notice(remarks.OWN_COLOURS))
-
-
 def _without_choices(setup: Sequence[str]) -> list[str]:
     """Return arguments without the scene and overrides, in which jobs submitted together differ."""
     pairs = pairwise(("", *setup))
@@ -416,21 +406,17 @@ def _command_line(program: Sequence[str], arguments: Sequence[str]) -> list[str]
     return [*program, *threads, *end, *arguments]
 
 
-def artist_profile(folders: TaskFolders | None) -> tuple[Sequence[str], Mapping[str, str]]:
-    """Return arguments and environment variables for the artist's add-ons and colours. Blocks."""
-    return ((), {}) if folders is None else profile_of_checkout(folders.checkout)
+async def artist_profile(
+    parameters: Parameters, folders: TaskFolders | None
+) -> tuple[Sequence[str], Mapping[str, str]]:
+    """Return arguments and environment variables for the artist's add-ons and colours.
 
-
-async def _profile_of(folders: TaskFolders | None) -> tuple[Sequence[str], Mapping[str, str]]:
-    """Return `artist_profile` without blocking the event loop.
-
-    A job in a shared folder has no profile, and skips the thread, which would slow short frames.
+    A job in a shared folder brings neither. Unless it is known to have Blender's usual colours, the
+    machine's configuration stands in for the artist's.
     """
-    return (
-        artist_profile(None)
-        if folders is None
-        else await asyncio.to_thread(artist_profile, folders)
-    )
+    if folders is not None:
+        return await asyncio.to_thread(profile_of_checkout, folders.checkout)
+    return (), {} if parameters.flag(USUAL_COLOURS_PARAMETER) else machines_colours()
 
 
 def _without_file(program: Sequence[str], before: Sequence[str]) -> list[str]:

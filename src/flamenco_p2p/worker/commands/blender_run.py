@@ -16,6 +16,7 @@ from typing import Final
 import msgspec
 
 from flamenco_p2p.clock import steady_s
+from flamenco_p2p.common.machine.blender_variables import environment_with
 from flamenco_p2p.common.notices import Notice, errors, remarks, said
 from flamenco_p2p.common.protocol import lines
 from flamenco_p2p.common.protocol.frames import (
@@ -136,7 +137,7 @@ class BlenderRun:
         async with self._without_staged_files(), self._without_doubtful_frames():
             status = await run_logged(
                 argv, self._context, on_output=self._handle_plain_line, on_begin=self._begin_start,
-                variables=self._variables,
+                env=environment_with(self._variables),
             )  # fmt: skip
             await self._check_result(status)
 

@@ -1,14 +1,12 @@
 """What all commands share: their context, parameters, choice of Blender, and running a program."""
 
 import asyncio
-import os
 import shlex
 import shutil
 import unicodedata
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from decimal import Decimal
 from pathlib import Path
-from types import MappingProxyType
 from typing import Any, Final, Self
 
 from msgspec import Struct, structs
@@ -300,13 +298,13 @@ async def run_logged(
     *,
     on_output: Callable[[str], Awaitable[None]] | None = None,
     on_begin: Callable[[], None] = lambda: None,
-    variables: Mapping[str, str] = MappingProxyType({}),
+    env: Mapping[str, str] | None = None,
 ) -> int:
     """Run `argv` and log its output; return its exit status as `process.run` does.
 
     `on_output` gets each line before it is logged; if it raises, the program is ended. `on_begin`
-    is called once the previous task's programs have ended. `variables` are added to the
-    environment. Raises `CommandFailed` if the program cannot be started.
+    is called once the previous task's programs have ended. Raises `CommandFailed` if the
+    program cannot be started.
     """
     pid = 0
 
@@ -331,9 +329,8 @@ async def run_logged(
         on_begin()
         try:
             return await process.run(
-                started, on_line=on_line, on_start=on_start, on_end=context.on_end,
-                env=os.environ | variables,
-            )  # fmt: skip
+                started, on_line=on_line, on_start=on_start, on_end=context.on_end, env=env
+            )
         except process.CannotStart as error:
             raise CommandFailed(said(str(error), errors.CANNOT_START)) from error
 

@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from PIL import Image
 
+from flamenco_p2p.common.machine.blender_variables import environment_with
 from flamenco_p2p.common.notices import Notice, remarks, said
 from flamenco_p2p.common.protocol.lines import REMARK, VIDEO
 from flamenco_p2p.common.protocol.videos import SCENE_SETTINGS, VideoRequest
@@ -99,7 +100,7 @@ async def frames_to_video(values: Mapping[str, Any], context: CommandContext) ->
 
 class _Video:
     def __init__(self, parameters: Parameters, context: CommandContext) -> None:
-        self._context = context
+        self._parameters, self._context = parameters, context
         self._exe = parameters.text("exe")
         if not (fps := parameters.number_or_zero("fps")):
             raise parameters.missing("fps")
@@ -118,6 +119,13 @@ class _Video:
         self._overrides = parameters.optional_text(worker_commands.SCRIPT_PARAMETER)
         self._wants_sound = parameters.flag("sound")
         self._uses_scene_settings = parameters.flag("asTheScene")
+
+    async def _run_in_blender(self, request: VideoRequest, temp: Path) -> list[str]:
+        # Only frames that Blender converts need the artist's colour configuration. Other frames
+        # have their colours already, and Blender's own configuration leaves them unchanged.
+        _, colours = await artist_profile(self._parameters, self._context.folders)
+        variables = colours if request.pictures else {}
+        return await run_in_blender(request, self._source, temp, variables, self._context)
 
     async def make(self, encoder: Encoder | None) -> None:
         """Make the video. With an `encoder`, join it from segments if its frames allow that."""
@@ -214,7 +222,7 @@ class _Video:
             await self._encode_in_blender(replace(request, folder=str(Path(output).parent)), folder)
 
     async def _encode_in_blender(self, request: VideoRequest, folder: Path) -> list[str]:
-        videos = await run_in_blender(request, self._source, folder, self._context)
+        videos = await self._run_in_blender(request, folder)
         if (ffmpeg := self._context.programs.ffmpeg) is not None:
             for path in videos:
                 await tag_colours(path, ffmpeg.path, folder, self._context)
@@ -230,7 +238,7 @@ class _Video:
             return frames, ""
         request = self._video_request(frames, folder, pictures=pictures)
         try:
-            await run_in_blender(request, self._source, folder, self._context)
+            await self._run_in_blender(request, folder)
         except CommandFailed as error:
             if pictures:
                 raise
@@ -260,7 +268,7 @@ class _Video:
                 request, frames=blanks, per_second=float(len(blanks) / seconds), video=str(track)
             )
         try:
-            await run_in_blender(request, self._source, folder, self._context)
+            await self._run_in_blender(request, folder)
             if not await asyncio.to_thread(Path(request.sound).is_file):
                 return None
             if ffmpeg is not None:
@@ -376,7 +384,11 @@ def sound_runs(frames: Sequence[int]) -> list[tuple[int, int]]:
 
 
 async def run_in_blender(
-    request: VideoRequest, source: RenderSource, temp: Path, context: CommandContext
+    request: VideoRequest,
+    source: RenderSource,
+    temp: Path,
+    variables: Mapping[str, str],
+    context: CommandContext,
 ) -> list[str]:
     """Make the requested files in Blender; return the paths of the videos, one for each view.
 
@@ -385,11 +397,6 @@ async def run_in_blender(
     request_file = temp / "request.json"
     await asyncio.to_thread(request_file.write_bytes, msgspec.json.encode(request))
     need = DeviceNeed(features=(VIDEOS,) if request.video else ())
-    # Only frames that Blender converts need the artist's colour configuration. Other frames have
-    # their colours already, and Blender's own configuration leaves them unchanged.
-    _, colours = await asyncio.to_thread(
-        artist_profile, context.folders if request.pictures else None
-    )
 
     async def run(program: Sequence[str]) -> list[str]:
         argv = [
@@ -407,7 +414,9 @@ async def run_in_blender(
             elif line.startswith(REMARK):
                 await context.remark(said(line.removeprefix(REMARK)))
 
-        status = await run_logged(argv, context, on_output=parse_output, variables=colours)
+        status = await run_logged(
+            argv, context, on_output=parse_output, env=environment_with(variables)
+        )
         if status != 0:
             why = output.explanation()
             raise CommandFailed("Blender ended with an error.", *why, exit_code=exit_code(status))

@@ -11,7 +11,6 @@ import psutil
 import pytest
 from PIL import Image
 
-from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.system import resources
 from flamenco_p2p.worker.commands import CommandFailed, blender_run, run_command
 from flamenco_p2p.worker.programs import BlenderProgram, BlenderRequirement, Programs
@@ -73,17 +72,14 @@ async def test_a_frame_that_blender_saves_while_it_is_being_ended_is_not_kept(
 
 
 @pytest.mark.posix
-async def test_a_machines_own_colours_are_named_if_the_job_has_none(
+async def test_a_shared_job_of_unknown_colours_gets_those_of_the_machine(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """Studios that come from Flamenco set the variable on each machine."""
     monkeypatch.setenv("OCIO", "/show/config.ocio")
-    Image.new("RGB", (1, 1)).save(frame := tmp_path / "0001.png")
-    exe = fake_blender(tmp_path, f"echo \"Saved: '{frame}'\"")
-    values = {"exe": exe, "blendfile": "", "args": ["-f", "1"]}
-    context = RecordingContext(folders=TaskFolders(checkout=str(tmp_path), outputs=str(tmp_path)))
-    await run_command("blender-render", values, context)
-    (remark,) = context.remarks
-    assert remark.startswith("The job has no OCIO configuration")
+    values = {"exe": fake_blender(tmp_path, "echo $OCIO"), "blendfile": "", "args": []}
+    await run_command("blender-render", values, context := RecordingContext())
+    assert context.lines[-1].endswith("> /show/config.ocio")
 
 
 async def failure(values: Mapping[str, Any], context: RecordingContext) -> str:
