@@ -230,4 +230,4 @@ def test_only_the_node_and_its_next_version_get_the_code(
         assert load_config(tmp_path, environ, {}).config.code == "7KQ2-M9XD"
         assert "FLAMENCO_P2P_CODE" not in os.environ
         assert "FLAMENCO_P2P_MANAGER" in os.environ  # it is no link
-    assert command_for(None, [])[1]["FLAMENCO_P2P_CODE"] == "7KQ2-M9XD"
+    assert command_for(tmp_path, None, [])[1]["FLAMENCO_P2P_CODE"] == "7KQ2-M9XD"

@@ -1,11 +1,10 @@
 """Run this program's commands for the page, so that a button does just what its command does."""
 
-import asyncio
 from collections.abc import Callable
 
 from flamenco_p2p.api.request_context import Farm
 from flamenco_p2p.common.errors import InternalError
-from flamenco_p2p.data_folder import read_start_command
+from flamenco_p2p.distribution.installation import program_command
 
 
 async def run_command(
@@ -19,14 +18,13 @@ async def run_command(
     from flamenco_p2p.worker import process
 
     folder = farm.files.root.parent
-    program = await asyncio.to_thread(read_start_command, folder)
     output: list[str] = []
 
     async def append_line(line: str) -> None:
         output.append(line)
         on_line(line)
 
-    argv = (*program, "--data-dir", str(folder), *arguments)
+    argv = (*program_command(), "--data-dir", str(folder), *arguments)
     try:
         return await process.run(argv, on_line=append_line), output
     except process.CannotStart as error:

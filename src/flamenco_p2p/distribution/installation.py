@@ -12,7 +12,7 @@ from typing import Final
 import psutil
 from msgspec import Struct
 
-from flamenco_p2p.bundled_files import bundled_file, standalone_folder
+from flamenco_p2p.bundled_files import bundled_file, installed_python, standalone_folder
 from flamenco_p2p.common.machine.installed_files import delete_versions, versions_in
 from flamenco_p2p.common.machine.node_search import UNPACKED_FOLDER
 from flamenco_p2p.common.machine.own_folders import delete_files, delete_tree
@@ -29,6 +29,7 @@ from flamenco_p2p.system.disk import mounts, real_path, replace
 from flamenco_p2p.system.tools import runs_on
 
 NAME: Final = "flamenco-p2p"
+_MODULE: Final = ("-P", "-m", "flamenco_p2p.cli")
 _ICON: Final = "icons/favicon.png"
 _ENTRY: Final = """\
 [Desktop Entry]
@@ -136,8 +137,8 @@ def installation() -> Installation | None:
 
 
 def runs_from(folder: Path) -> bool:
-    """Return whether the running program's Python is in a folder. Blocks."""
-    return real_path(Path(sys.prefix)).is_relative_to(real_path(folder))
+    """Return whether the installed program's Python is in a folder. Blocks."""
+    return real_path(Path(installed_python().prefix)).is_relative_to(real_path(folder))
 
 
 def setup_files() -> list[Path]:
@@ -163,8 +164,13 @@ def _desktop_word(text: str) -> str:
 
 
 def program_command() -> tuple[str, ...]:
-    packed = getattr(sys, "frozen", False)
-    return (sys.executable,) if packed else (sys.executable, "-P", "-m", "flamenco_p2p.cli")
+    """Return the command that starts the running version, for children of this process."""
+    return (sys.executable, *_MODULE)
+
+
+def installed_command() -> tuple[str, ...]:
+    """Return the command that starts the installed program, which hands over to its update."""
+    return (installed_python().executable, *_MODULE)
 
 
 def download_command() -> Path | None:
@@ -182,7 +188,7 @@ def lasting_command() -> tuple[str, ...]:
     if (download := installation()) is not None:
         download.update()  # it may not have run as a node yet
     script = download_command()
-    return program_command() if script is None else (str(script),)
+    return installed_command() if script is None else (str(script),)
 
 
 def write_file(path: Path, content: bytes) -> None:

@@ -15,7 +15,7 @@ from typing import Final
 
 from packaging.requirements import Requirement
 
-from flamenco_p2p.bundled_files import standalone_folder
+from flamenco_p2p.bundled_files import download_around
 from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.distribution import packing
 from flamenco_p2p.distribution.packing import UNNEEDED, Files, below, read_folder
@@ -37,14 +37,14 @@ _LINKED_LIBRARY: Final = re.compile(r"^\s+([^/\s]+) => (/.+) \(0x", re.MULTILINE
 
 def can_be_copied() -> bool:
     """Return False for a Python that only runs in its place: a Mac's, or the Microsoft Store's."""
-    if standalone_folder() is not None or runs_on("linux"):
+    if download_around(Path(sys.prefix)) is not None or runs_on("linux"):
         return True
     return runs_on("win32") and "WindowsApps" not in Path(sys.base_prefix).parts
 
 
 def read(system: str) -> Files:
     """Return the folder of a download for this system. Raises `OSError`, `Conflict`."""
-    if (folder := standalone_folder()) is not None:
+    if (folder := download_around(Path(sys.prefix))) is not None:
         top = folder.parents[1] if folder.parent.name == "Contents" else folder
         files = read_folder(top, without=("__pycache__", "flamenco-p2p-*", "_CodeSignature"))
         return {path: one for path, one in files.items() if _OF_A_DOWNLOAD.fullmatch(path)}

@@ -103,13 +103,18 @@ def laid_out(system: str, series: str, python: Files, packages: Files) -> Files:
     return contents | python | start | below(f"lib/python{series}/site-packages", packages)
 
 
-def pack(system: str, version: str, folder: Files, program: Files) -> bytes:
-    """Return a download, with the packages in `program` in place of their earlier versions."""
+def with_packages(folder: Files, packages: Files) -> Files:
+    """Return the folder of a download, with these packages in place of their earlier versions."""
     place = next(path for path in folder if path.endswith("/click/core.py")).rsplit("/", 2)[0]
-    names = {re.split("[/-]", path)[0] for path in program}  # of modules, and of their metadata
+    names = {re.split("[/-]", path)[0] for path in packages}  # of modules, and of their metadata
     own = tuple(f"{place}/{name}{end}" for name in names for end in "/-")
     files = {path: content for path, content in folder.items() if not path.startswith(own)}
-    files |= below(place, program)
+    return files | below(place, packages)
+
+
+def pack(system: str, version: str, folder: Files, program: Files) -> bytes:
+    """Return the download of a folder and a program."""
+    files = with_packages(folder, program)
     if system.startswith("linux"):
         return one_file(files, system, version, level=1)  # somebody waits, on a fast network
     if system.startswith("windows"):
@@ -144,8 +149,12 @@ def zipped(files: Files) -> bytes:
     return buffer.getvalue()
 
 
+def is_executable(path: str) -> bool:
+    return is_among(path, ("bin", "MacOS"))
+
+
 def _mode(path: str) -> int:
-    return 0o755 if is_among(path, ("bin", "MacOS")) else 0o644
+    return 0o755 if is_executable(path) else 0o644
 
 
 def app_info(version: str) -> dict[str, object]:

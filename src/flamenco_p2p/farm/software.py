@@ -67,7 +67,7 @@ class Build(Struct, frozen=True, kw_only=True):
     """A version of this program. `id`: from the content of its files.
 
     `committed_s`: the time of its commit, which orders builds with the same number; 0: unknown.
-    `formats`: changes with the format of what a node stores for itself.
+    `formats`: changes with what a node stores for itself, and with its updater.
     """
 
     id: Digest

@@ -5,7 +5,7 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -187,10 +187,12 @@ def move_into_preferences(folder: Path, series: str) -> None:
 
 
 @contextmanager
-def process(folder: Path, *options: str, **variables: str) -> Iterator[subprocess.Popen[bytes]]:
+def process(
+    folder: Path, *options: str, program: Sequence[object] = PROGRAM, **variables: str
+) -> Iterator[subprocess.Popen[bytes]]:
     """Run a node that does not render, until it has an address."""
     own = ("--data-dir", str(folder), "--name", folder.name, "--host", "127.0.0.1", "--port", "0")
-    argv = (*PROGRAM, *own, "--no-discovery", "--no-worker", *options)
+    argv = (*program, *own, "--no-discovery", "--no-worker", *options)
     with subprocess.Popen(argv, env=os.environ | variables) as running:
         try:
             eventually(lambda: read_address(folder), LIMIT_S)

@@ -1,17 +1,28 @@
-"""An update from a neighbour brings the Python packages that a machine lacks."""
+"""An update from a neighbour brings the Python and the packages that a machine lacks."""
 
 import asyncio
+import subprocess
+from functools import partial
+from importlib import metadata
 from pathlib import Path
 
+import psutil
+import pytest
 from packaging.tags import sys_tags
 
+from downloads import conda_forge
+from downloads.program import HERE
+from downloads.tools import run
 from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.common.machine.node_search import read_address
+from flamenco_p2p.data_folder import read_start_command
+from flamenco_p2p.distribution import own_copy
 from flamenco_p2p.distribution.archives import wheel_contents
 from flamenco_p2p.features.software import updates
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.studio import run_command
 from tests.integration.farm.test_programs_from_neighbours import command, fetch_report, process
+from tests.integration.network.lab.namespaces import in_the_machines_network
 
 LIMIT_S = 240.0
 
@@ -28,42 +39,30 @@ def package(name: str, tag: object, needs: str) -> dict[str, bytes]:
     return {path: text.encode() for path, text in files.items()}
 
 
-def write_version(folder: Path, version: str, tag: object) -> None:
-    """Write a program that needs a native package, which needs a newer one than is installed."""
-    files = wheel_contents() | package("denoiser", tag, "iniconfig>8999")
-    files |= package("iniconfig", "py3-none-any", "click")
-    files["flamenco_p2p/_version.py"] = f"__version__ = '{version}'\n".encode()
+def program_files(version: str, requirement: str) -> dict[str, bytes]:
+    """Return this program with another version, and a further line of metadata."""
+    files = wheel_contents() | {"flamenco_p2p/_version.py": f"__version__ = '{version}'".encode()}
+    info = next(path for path in files if Path(path).match("flamenco_p2p-*/METADATA"))
+    return files | {info: f"{requirement}\n".encode() + files[info]}
+
+
+def with_native_package(version: str, tag: object) -> dict[str, bytes]:
+    """Return a program that needs a native package, which needs a newer one than is installed."""
+    files = program_files(version, "Requires-Dist: denoiser==9000")
     files["flamenco_p2p/__init__.py"] += b"import denoiser\nfrom iniconfig import IS_BROUGHT\n"
-    metadata = next(path for path in files if Path(path).match("flamenco_p2p-*/METADATA"))
-    files[metadata] = b"Requires-Dist: denoiser==9000\n" + files[metadata]
+    files |= package("denoiser", tag, "iniconfig>8999")
+    return files | package("iniconfig", "py3-none-any", "click")
+
+
+def write(folder: Path, files: dict[str, bytes]) -> None:
     for path, content in files.items():
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
         (folder / path).write_bytes(content)
 
 
-def test_packages_for_this_system_come_along_and_stay_for_the_next_update(tmp_path: Path) -> None:
-    anna, bert, program = tmp_path / "anna", tmp_path / "bert", tmp_path / "program"
-
-    def update_bert(version: str, tag: object) -> str:
-        """Let anna update bert; return what the farm then says about bert."""
-        write_version(program / version, version, tag)
-        address = str(read_address(bert)).removeprefix("http://")
-        with process(anna, "--join", address, PYTHONPATH=str(program / version)):
-            eventually(lambda: report().get("offer") == f"Update 1 machine to {version}", LIMIT_S)
-            run_command(anna, "settings", "update_trial", "0s")
-            run_command(anna, "update")
-            texts = []
-
-            def has_ended() -> bool:
-                texts.extend(
-                    machine["text"]
-                    for machine in report().get("machines", ())
-                    if machine["name"] == "bert" and machine["state"] in ("current", "failed")
-                )
-                return bool(texts)
-
-            eventually(has_ended, LIMIT_S)
-            return texts[0]
+def update(bert: Path, version: str, files: dict[str, bytes]) -> str:
+    """Let a node with these files update bert; return what the farm then says about bert."""
+    anna, program, texts = bert.with_name("anna"), bert.with_name(version), []
 
     def report() -> dict:
         try:
@@ -71,7 +70,29 @@ def test_packages_for_this_system_come_along_and_stay_for_the_next_update(tmp_pa
         except FarmError:  # the farm has no manager while bert restarts
             return {}
 
-    other_system = "cp311-cp311-haiku_m68k"
+    def has_ended() -> bool:
+        texts.extend(
+            machine["text"]
+            for machine in report().get("machines", ())
+            if machine["name"] == "bert" and machine["state"] in ("current", "failed")
+        )
+        return bool(texts)
+
+    write(program, files)
+    address = str(read_address(bert)).removeprefix("http://")
+    with process(anna, "--join", address, PYTHONPATH=str(program)):
+        eventually(lambda: report().get("offer") == f"Update 1 machine to {version}", LIMIT_S)
+        run_command(anna, "settings", "update_trial", "0s")
+        run_command(anna, "update")
+        eventually(has_ended, LIMIT_S)
+    return texts[0]
+
+
+def test_packages_for_this_system_come_along_and_stay_for_the_next_update(tmp_path: Path) -> None:
+    def update_bert(version: str, tag: object) -> str:
+        return update(bert, version, with_native_package(version, tag))
+
+    bert, other_system = tmp_path / "bert", "cp315-cp315-haiku_m68k"
     with process(bert, "--solo", FLAMENCO_P2P_UPDATES="always"):
         assert "needs denoiser==9000, which no machine" in update_bert("90.0.0", other_system)
         assert not [*(bert / "updates").glob("90.*")]
@@ -84,3 +105,40 @@ def test_packages_for_this_system_come_along_and_stay_for_the_next_update(tmp_pa
     folder = updates.build_folder(bert, updates.read_state(bert).current)
     (folder / updates.PYTHON_FILE).write_text("cpython-27")
     assert "91.0.0" not in command(bert, "--version"), "its packages are for another Python"
+
+
+@pytest.fixture
+def older_python(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Return the oldest Python that this program runs on, with the program installed."""
+    series = metadata.metadata("flamenco-p2p")["Requires-Python"].removeprefix(">=")
+    if series == own_copy.SERIES:
+        pytest.skip("The program runs on no older Python than this one")
+    monkeypatch.delenv("SSL_CERT_FILE", raising=False)  # packages come from their registry
+    python = tmp_path / "older/bin/python"
+    with in_the_machines_network():
+        conda_forge.install([f"python={series}"], tmp_path / "older")
+        run("uv", "pip", "install", f"--python={python}", f"--requirement={HERE}/packages.txt")
+    write(tmp_path / f"older/lib/python{series}/site-packages", wheel_contents())
+    return python
+
+
+@pytest.mark.linux
+def test_an_update_brings_its_python_and_undoing_it_returns_to_the_installed_one(
+    older_python: Path, tmp_path: Path
+) -> None:
+    def python_of(node: subprocess.Popen[bytes]) -> Path:
+        """A node that has changed its version is the child of its supervisor."""
+        family = [first := psutil.Process(node.pid), *first.children()]
+        return Path([one for one in family if "--name" in one.cmdline()][-1].exe())
+
+    bert, installed = tmp_path / "bert", (older_python, "-m", "flamenco_p2p.cli")
+    files = program_files("90.0.0", f"Requires-Python: >={own_copy.SERIES}")
+    start = partial(process, bert, program=installed, FLAMENCO_P2P_UPDATES="always")
+    with start("--solo") as node:
+        assert update(bert, "90.0.0", files) == "is up to date"
+        assert python_of(node).is_relative_to(bert / "updates")
+    with start() as node:
+        assert python_of(node).is_relative_to(bert / "updates")
+        assert read_start_command(bert)[0] == str(older_python), "the add-on starts this one"
+        run_command(bert, "update", "--undo")
+        eventually(lambda: python_of(node) == older_python.resolve(), LIMIT_S)

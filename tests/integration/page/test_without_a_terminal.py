@@ -1,7 +1,6 @@
 """What once needed a command or the settings file has a place on the page."""
 
 import asyncio
-import json
 import re
 import socket
 import sys
@@ -14,9 +13,9 @@ from threading import Thread
 import pytest
 from playwright.sync_api import expect
 
+from flamenco_p2p.api import own_commands
 from flamenco_p2p.api.files import fetching
 from flamenco_p2p.cluster.network.discovery import Discovery
-from flamenco_p2p.distribution.installation import program_command
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.software import Build
 from flamenco_p2p.features.software import updates
@@ -187,7 +186,6 @@ def test_results_that_cannot_be_delivered_are_fetched_into_another_folder(
     opened = []
     monkeypatch.setattr(fetching, "open_folder", opened.append)
     with NodeInAThread(tmp_path / "anna") as node:
-        (tmp_path / "anna" / "program").write_text(json.dumps(program_command()))
         (tmp_path / "renders").write_text("a file is where the folder should be")
         job = deliver_frame(node, tmp_path / "renders")
         page.goto(f"{node.url}/jobs/{job}")
@@ -207,8 +205,9 @@ def test_results_that_cannot_be_delivered_are_fetched_into_another_folder(
     assert opened == [tmp_path / "für Anna"]
 
 
-def test_a_report_of_a_problem_is_shown_and_saved(page, tmp_path):
-    (tmp_path / "program").write_text(json.dumps([sys.executable, "-c", WITHOUT_BLENDER]))
+def test_a_report_of_a_problem_is_shown_and_saved(page, tmp_path, monkeypatch):
+    program = (sys.executable, "-c", WITHOUT_BLENDER)
+    monkeypatch.setattr(own_commands, "program_command", lambda: program)
     (tmp_path / "flamenco-p2p.toml").write_text("discovery = false")
     with NodeInAThread(tmp_path, name="annas-desk") as node:
         (tmp_path / "logs").mkdir(exist_ok=True)

@@ -12,7 +12,7 @@ from contextlib import nullcontext, suppress
 from pathlib import Path
 
 from flamenco_p2p.autostart import switch
-from flamenco_p2p.bundled_files import standalone_folder
+from flamenco_p2p.bundled_files import installed_python, standalone_folder
 from flamenco_p2p.cli.node import own_data
 from flamenco_p2p.common.errors import InternalError
 from flamenco_p2p.common.machine import own_files
@@ -137,16 +137,17 @@ def _windows_uninstaller() -> Path | None:
 
 
 def _package_uninstall_command() -> str:
-    above = {parent.name for parent in Path(sys.prefix).parents}
+    python = installed_python()
+    above = {parent.name for parent in Path(python.prefix).parents}
     if "pipx" in above:
         return "pipx uninstall flamenco-p2p"
     if {"uv", "tools"} <= above:
         return "uv tool uninstall flamenco-p2p"
     is_windows = sys.platform == "win32"
-    if Path(sys.prefix).name == ".flamenco-p2p":  # the command from `/get` made it for this program
+    if Path(python.prefix).name == ".flamenco-p2p":  # the line of `/get` made it for this program
         remove = "Remove-Item -Recurse -LiteralPath" if is_windows else "rm -r"
-        return f"{remove} {_quoted(sys.prefix)}"
-    return f"{'& ' if is_windows else ''}{_quoted(sys.executable)} -m pip uninstall flamenco-p2p"
+        return f"{remove} {_quoted(python.prefix)}"
+    return f"{'& ' if is_windows else ''}{_quoted(python.executable)} -m pip uninstall flamenco-p2p"
 
 
 def _quoted(path: str) -> str:

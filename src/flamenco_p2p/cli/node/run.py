@@ -48,7 +48,7 @@ from flamenco_p2p.data_folder import (
     remedy_for_volume,
     was_on_this_computer,
 )
-from flamenco_p2p.distribution.installation import installation, program_command
+from flamenco_p2p.distribution.installation import installation, installed_command
 from flamenco_p2p.farm.cluster import ClusterView, NodeView
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.software import UpdateOrder
@@ -260,7 +260,7 @@ def open_data_folder(data_dir: Path) -> Iterator[DataFolder]:
         DiskReserve(data_dir).make_room_for_start()
         adopt_data_folder(data_dir)
         folder = DataFolder(data_dir)
-        folder.write_start_command(program_command())
+        folder.write_start_command(installed_command())
         write_template(data_dir)
     except OSError as error:
         raise _unusable(data_dir, error) from None

@@ -43,7 +43,7 @@ def write_list(folder: Path, files: set[Path]) -> None:
     part.replace(folder / MARK)
 
 
-def mark_former_version(folder: Path) -> None:
+def _mark_former_version(folder: Path) -> None:
     """Give a mark to a version that lies where and as an earlier installer has put it."""
     if re.fullmatch(_FORMER_PLACE, folder.name) and not own_folders.is_link(folder):
         with suppress(OSError):  # then it stays
@@ -54,7 +54,7 @@ def mark_former_version(folder: Path) -> None:
 def versions_in(folder: Path) -> list[Path]:
     """Return the installed versions and the installers' scratch folders in a folder."""
     for each in folder.glob("*"):
-        mark_former_version(each)
+        _mark_former_version(each)
     return own_folders.own_folders_in(folder)
 
 

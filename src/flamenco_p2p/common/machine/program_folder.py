@@ -11,7 +11,8 @@ INSTALL_COMMAND = "install-unpacked"
 DOWNLOADS = "flamenco-p2p-*-*-*"
 """A program keeps its download for other machines. Add-ons of 0.3.0 read the version from it."""
 COMMITTED_FILE = "committed.txt"
-PYTHON_FILE = "packages-for.txt"  # it names the Python for which an update has packages
+PYTHON_FILE = "packages-for.txt"
+"""In an update: the cache tag of the installed Python, or the folder of one that was brought."""
 LINUX_START = "bin/flamenco-p2p"
 
 _STARTS = (

@@ -20,6 +20,7 @@ from flamenco_p2p.common.machine.own_folders import MARK
 from flamenco_p2p.common.machine.own_names import DATA_FOLDER
 from flamenco_p2p.distribution import fetching, own_copy, packing
 from flamenco_p2p.distribution.installation import setup_files
+from flamenco_p2p.distribution.packing import Files
 from flamenco_p2p.features.software import updates
 from flamenco_p2p.system.disk import rename_durably, write_atomically
 from flamenco_p2p.system.errors import file_error_text
@@ -50,7 +51,7 @@ class Giving:
         return {one: packing.download_name(one, __version__) for one in systems}
 
     def _fetched(self, system: str) -> Path:
-        return self._folder / f"{system}-fetched" / f"{fetching.pins_id()}.zip"
+        return _fetched(self._folder.parent, system)
 
     async def fetch(self, system: str) -> None:
         """Get from the Internet what the download for a system needs. Raises `FarmError`."""
@@ -102,20 +103,41 @@ class Giving:
                 raise InternalError("The download could not be made.", remedy=f"See {NODE_LOG}.")
 
 
+def _fetched(data_dir: Path, system: str) -> Path:
+    return data_dir / FOLDER / f"{system}-fetched" / f"{fetching.pins_id()}.zip"
+
+
+def python_for(data_dir: Path, system: str) -> Files:
+    """Return a Python with the packages of the running version, laid out as in a download.
+
+    Blocks. Raises `Conflict`, `OSError`.
+    """
+    if system in fetching.SYSTEMS and (fetched := _fetched(data_dir, system)).exists():
+        folder = _folder(system, str(fetched))
+    elif system == own_system() and own_copy.can_be_copied():
+        folder = _folder(system, "own")
+    else:
+        raise Conflict("It has no Python for that system.")
+    program = ("flamenco_p2p", "flamenco_p2p-*")  # a download's own may be an earlier version
+    return {path: one for path, one in folder.items() if not packing.is_among(path, program)}
+
+
+def _folder(system: str, source: str) -> Files:
+    """`source`: "own", or the path of what was fetched."""
+    if source != "own":
+        return fetching.unzipped(Path(source).read_bytes())
+    folder = own_copy.read(system)
+    if (update := updates.running_update()) is None:
+        return folder
+    others = ("flamenco_p2p*", "__pycache__", updates.PYTHON_FILE, MARK)
+    return packing.with_packages(folder, packing.read_folder(update, without=others))
+
+
 def _content(system: str, source: str) -> bytes:
-    """`source`: "fetch", or what gets packed: "own", or the path of what was fetched."""
+    """`source`: "fetch", or that of the `_folder` which gets packed."""
     if source == "fetch":
         return packing.zipped(fetching.fetch(system))
-    program = updates.contents()
-    if source == "own":
-        folder = own_copy.read(system)
-        if (update := updates.running_update()) is not None:  # it may have brought packages
-            program |= packing.read_folder(
-                update, without=("flamenco_p2p*", "__pycache__", updates.PYTHON_FILE, MARK)
-            )
-    else:
-        folder = fetching.unzipped(Path(source).read_bytes())
-    return packing.pack(system, __version__, folder, program)
+    return packing.pack(system, __version__, _folder(system, source), updates.contents())
 
 
 def main(target: str, system: str, source: str) -> int:

@@ -29,7 +29,8 @@ def run_current_version(arguments: Sequence[str]) -> None:
         return
     if (current := updates.read_state(data_dir).current) is None:
         return
-    argv, variables = updates.command_for(updates.build_folder(data_dir, current), arguments)
+    folder = updates.build_folder(data_dir, current)
+    argv, variables = updates.command_for(data_dir, folder, arguments)
     variables |= started_as()
     if sys.platform == "win32":  # a process cannot become another program there
         signal.signal(signal.SIGINT, lambda *_: None)  # the other program gets Ctrl+C, too

@@ -29,6 +29,7 @@ from flamenco_p2p.transfers.disk_cache import DiskShareFull
 log = logging.getLogger(__name__)
 
 PACKAGE_PREFIX: Final = "package-"  # with its name, this is the id of a Python package
+PYTHON_PREFIX: Final = "python-"  # with a build's id and a system: a Python that runs that build
 
 SEARCH_KEPT_S: Final = 10.0
 PROBLEMS_SHOWN_S: Final = 120.0  # machines that lack a Blender ask more often
@@ -116,11 +117,21 @@ class Offers:
         build = await asyncio.to_thread(updates.running_build)
         if build is not None and build.id == program:
             return await self._folders.store_contents(await asyncio.to_thread(updates.contents))
+        if build is not None and program.startswith(prefix := f"{PYTHON_PREFIX}{build.id}-"):
+            return await self._store_python(program.removeprefix(prefix))
         for one in await self.programs():
             if one.program.id == program:
                 log.info("preparing %s in %s for other machines", one.program.title, one.folder)
                 return await self._folders.store(await asyncio.to_thread(one.files))
         raise Conflict("The other machine does not have this program any more.")
+
+    async def _store_python(self, system: str) -> Blob:
+        await asyncio.to_thread(import_module, f"{__package__}.giving")  # the import is slow
+        from flamenco_p2p.distribution.packing import is_executable
+        from flamenco_p2p.features.software.giving import python_for
+
+        files = await asyncio.to_thread(python_for, self._context.data_dir, system)
+        return await self._folders.store_contents(files, is_executable)
 
 
 def _read_package(name: str) -> Mapping[str, bytes]:
@@ -153,11 +164,16 @@ class FolderCopies:
             listing = FolderListing(files, folder.links, folder.folders)
             return await self._put(records.encode_listing(listing))
 
-    async def store_contents(self, contents: Mapping[str, bytes]) -> Blob:
+    async def store_contents(
+        self, contents: Mapping[str, bytes], is_executable: Callable[[str], bool] = lambda _: False
+    ) -> Blob:
         """Store a folder that is in memory, by path; return the blob of its listing."""
         with self._disk_cache.keep_incoming():
             await self._make_room(sum(map(len, contents.values())))
-            files = [ListedFile(path, await self._put(each)) for path, each in contents.items()]
+            files = [
+                ListedFile(path, await self._put(each), is_executable(path))
+                for path, each in contents.items()
+            ]
             return await self._put(records.encode_listing(FolderListing(files)))
 
     async def fetch(

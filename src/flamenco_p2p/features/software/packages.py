@@ -12,6 +12,7 @@ from email.parser import HeaderParser
 from importlib import metadata
 from importlib.metadata import Distribution
 from pathlib import Path
+from typing import Final
 
 from packaging import tags
 from packaging.requirements import Requirement
@@ -27,11 +28,16 @@ from flamenco_p2p.rules.requirements import Package, is_met, next_to_bring, pack
 
 log = logging.getLogger(__name__)
 
+RUNNING_PYTHON: Final = ".".join(map(str, sys.version_info[:3]))
+
 
 async def bring_packages(
     update: Path, neighbours: Sequence[NodeView], copies: FolderCopies, remedy: str
 ) -> None:
-    """Add the lacking packages to an update in a marked folder. Raises `Conflict`, `OSError`."""
+    """Add the lacking packages to an update in a marked folder.
+
+    Raises `Conflict`, `OSError`, and `ValueError` for invalid metadata.
+    """
     scratch = update.with_name(f"{update.name}.package")
 
     async def bring(needed: Requirement) -> None:
@@ -50,7 +56,8 @@ async def bring_packages(
                 log.info("no %s from %s: %s", name, source.name if source else "here", error)
                 continue
             if await asyncio.to_thread(_fits, scratch, needed):
-                return await asyncio.to_thread(_add, scratch, update)
+                await asyncio.to_thread(shutil.copytree, scratch, update, dirs_exist_ok=True)
+                return
         raise Conflict(
             f"The new version needs {needed}, which no machine has for its system and Python.",
             remedy=remedy,
@@ -59,9 +66,6 @@ async def bring_packages(
     try:
         while (needed := await asyncio.to_thread(_next_lacking, update)) is not None:
             await bring(needed)
-    except ValueError as error:
-        log.warning("invalid metadata of a package: %s", error)
-        raise Conflict("The new version's requirements cannot be read.", remedy=remedy) from error
     finally:
         await asyncio.to_thread(delete_tree, scratch, ignore_errors=True)
 
@@ -99,14 +103,19 @@ def _fits(folder: Path, needed: Requirement) -> bool:
         return False
     wheel = HeaderParser().parsestr(package.read_text("WHEEL") or "")
     built_for = {tag for line in wheel.get_all("Tag", ()) for tag in tags.parse_tag(line)}
-    pythons = SpecifierSet(",".join(package.metadata.get_all("Requires-Python", ())))
     return (
         is_met(needed, package.version)
-        and pythons.contains(".".join(map(str, sys.version_info[:3])))
+        and _pythons_for(package).contains(RUNNING_PYTHON)
         and not built_for.isdisjoint(tags.sys_tags())
     )
 
 
-def _add(package: Path, update: Path) -> None:
-    shutil.copytree(package, update, dirs_exist_ok=True)
-    (update / updates.PYTHON_FILE).write_text(sys.implementation.cache_tag, "ascii")
+def pythons_for_update(update: Path) -> SpecifierSet:
+    """Return the versions of Python on which an update runs. Blocks; raises `ValueError`."""
+    if (program := _packages_in(update).get("flamenco-p2p")) is None:
+        raise ValueError("the program has no metadata")
+    return _pythons_for(program)
+
+
+def _pythons_for(package: Distribution) -> SpecifierSet:
+    return SpecifierSet(",".join(package.metadata.get_all("Requires-Python", ())))

@@ -33,6 +33,8 @@ _STEPS: Final = {
     UpdateStep.CANARY: "runs the new version as a canary",
 }
 
+TOO_OLD: Final = "Update it by hand: install the new version there, as you installed that one."
+
 SETTLED_STEPS: Final = (UpdateStep.NONE, UpdateStep.CANARY)
 """A machine runs one version, and is not about to start another."""
 
@@ -82,6 +84,12 @@ def needs(machine: MachineSoftware, build: Build, *, is_chosen: bool) -> bool:
     return rank(machine.build) < rank(build) or (is_chosen and rank(machine.build) == rank(build))
 
 
+def by_hand(machine: MachineSoftware, build: Build | None) -> str:
+    """Return how a person gives a build to a machine; "" if the farm can."""
+    refuses = machine.build and build and machine.build.formats != build.formats
+    return machine.by_hand or (TOO_OLD if refuses else "")
+
+
 def failure_of(machine: MachineSoftware, build: str) -> records.UpdateFailure | None:
     return machine.failure if machine.failure and machine.failure.build == build else None
 
@@ -107,7 +115,7 @@ def waiting_machines(
         one
         for one in machines
         if needs(one, build, is_chosen=target.is_chosen)
-        and not one.by_hand
+        and not by_hand(one, build)
         and one.step is UpdateStep.NONE
         and not has_failed(one, target)
     ]
@@ -214,8 +222,8 @@ def _row(
     elif build is not None and not failure and not needs(machine, build, is_chosen=False):
         is_same = machine.build is not None and machine.build.id == build.id
         state, text = "current", "is up to date" if is_same else "has a different build"
-    elif machine.by_hand:
-        state, text = "by-hand", f"is not updated by the farm. {machine.by_hand}"
+    elif how := by_hand(machine, build):
+        state, text = "by-hand", f"is not updated by the farm. {how}"
     elif failure is not None:
         verb = "went back to its former version" if failure.went_back else "was not updated"
         state, text = "failed", f"{verb}: {failure.why}"

@@ -161,7 +161,7 @@ class Supervisor:
 
     def _start(self, build: Build | None) -> subprocess.Popen[bytes]:
         folder = None if build is None else updates.build_folder(self._data_dir, build)
-        argv, variables = updates.command_for(folder, self._arguments)
+        argv, variables = updates.command_for(self._data_dir, folder, self._arguments)
         self._arguments = [one for one in self._arguments if one != "--open"]  # only once
         variables |= {SUPERVISED_VARIABLE: "1", **started_as()}
         self._child = subprocess.Popen(  # noqa: S603 -- this program

@@ -8,6 +8,7 @@ import logging
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from importlib import import_module
 from pathlib import Path
 from typing import Final
@@ -43,7 +44,6 @@ IDLE_S: Final = 5.0
 ANSWER_WITHIN_S: Final = 4.0
 INTERACTIVE_TIMEOUT_S: Final = 2.0
 AWAY_LIMIT_S: Final = 240.0  # for a restart, and a rollback
-TOO_OLD: Final = "Its version cannot update itself: install the new one as you installed that one."
 
 
 class Updater:
@@ -156,8 +156,8 @@ class Updater:
         folder = updates.build_folder(context.data_dir, order.build)
         if updates.is_running(order.build):
             raise Conflict("Its program was changed by hand.", remedy=by_hand)
-        await asyncio.to_thread(import_module, f"{__package__}.packages")  # the import is slow
-        from flamenco_p2p.features.software.packages import bring_packages
+        await asyncio.to_thread(import_module, f"{__package__}.pythons")  # the import is slow
+        from flamenco_p2p.features.software.pythons import make_runnable
 
         scratch, copies = unused_path(folder.parent, f"{folder.name}."), FolderCopies(context)
         unpacked = scratch / "files"
@@ -165,8 +165,10 @@ class Updater:
             await asyncio.to_thread(make_folder, scratch)
             await copies.fetch(source, order.build.id, unpacked, as_links=False)
             source_first = sorted(context.neighbours(), key=lambda node: node.id != source.id)
-            await bring_packages(unpacked, source_first, copies, remedy=by_hand)
-            await asyncio.to_thread(_install, unpacked, folder)
+            await make_runnable(
+                unpacked, order.build, context.data_dir, source_first, copies, by_hand
+            )
+            await asyncio.to_thread(_install, unpacked, folder, context.data_dir)
         finally:
             await asyncio.to_thread(delete_tree, scratch, ignore_errors=True)
 
@@ -226,13 +228,12 @@ class Updater:
             await clock.aligned_sleep(5.0)
 
 
-def _install(unpacked: Path, folder: Path) -> None:
-    from flamenco_p2p.common.machine.installed_files import mark_former_version
+def _install(unpacked: Path, folder: Path, data_dir: Path) -> None:
     from flamenco_p2p.distribution.installer import install  # a node rarely needs it
 
-    mark_former_version(folder)
     delete_tree(folder, ignore_errors=True)  # a failed attempt may have left other packages
-    install(unpacked, folder, others=[updates.PACKAGE.parent], command_for=updates.command_for)
+    command_for = partial(updates.command_for, data_dir)
+    install(unpacked, folder, others=[updates.PACKAGE.parent], command_for=command_for)
 
 
 @dataclass(eq=False)
@@ -290,7 +291,7 @@ class Coordinator:
             raise Conflict("An update is running.", remedy="Wait for its end, or cancel it.")
         build, is_chosen = _build_of(source, machines), bool(source)
         needing = [one for one in machines if rules.needs(one, build, is_chosen=is_chosen)]
-        if all(one.by_hand for one in needing):
+        if all(rules.by_hand(one, build) for one in needing):
             raise Conflict(
                 f"No machine can be updated to {build.version}.",
                 remedy="“Machines” and `flamenco-p2p versions` show what each one has.",
@@ -430,7 +431,7 @@ class Coordinator:
                 if error.answered == Unknown.status:
                     return MachineSoftware(
                         node=format_id(node.id), name=node.name, version=node.version,
-                        by_hand=TOO_OLD,
+                        by_hand=rules.TOO_OLD,
                     )  # fmt: skip
         return None
 

@@ -9,6 +9,7 @@ Every later version reads and writes this file for the installed one: only add f
 
 import functools
 import hashlib
+import json
 import os
 import subprocess
 import sys
@@ -22,7 +23,14 @@ import msgspec
 from msgspec import Struct
 
 from flamenco_p2p import __version__
-from flamenco_p2p.bundled_files import is_in_image, standalone_folder, was_replaced
+from flamenco_p2p.bundled_files import (
+    INSTALLED_PYTHON_VARIABLE,
+    installed_python,
+    is_in_image,
+    standalone_folder,
+    was_replaced,
+    with_this_console,
+)
 from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.common.machine.own_folders import delete_tree
 from flamenco_p2p.common.machine.program_folder import COMMITTED_FILE, version_in
@@ -46,7 +54,17 @@ INSTALLED_VARIABLE: Final = "_FLAMENCO_P2P_INSTALLED"
 """The package of the installed program, once it has handed over."""
 
 PACKAGE: Final = Path(__file__).parents[2]
+BROUGHT_PYTHON: Final = "python-"
+"""With its version, this names the folder of a Python that an update has brought."""
+UPDATER: Final = 2
+"""Rises when earlier versions cannot install this one. They then refuse it by its `formats`."""
 
+_PYTHONS: Final = (
+    "bin/python3.[0-9][0-9]",
+    "python/python.exe",
+    "Contents/Resources/python/bin/python3.[0-9][0-9]",
+)
+_PACKAGES_OF_AN_APP: Final = "Contents/Resources/packages"  # other Pythons find theirs themselves
 _INSTALLERS: Final = frozenset(("pip", "setuptools", "wheel"))
 _MARKS_OF_TOOLS: Final = ("pipx_metadata.json", "uv-receipt.toml")
 _NOT_OF_THE_BUILD: Final = ("/_version.py", f"/{COMMITTED_FILE}")
@@ -88,7 +106,7 @@ def read_state(data_dir: Path) -> UpdateState:
         folder = build_folder(data_dir, build)
         if not (folder / PACKAGE.name / "__init__.py").is_file():
             return False
-        if text_of(folder / PYTHON_FILE) not in ("", sys.implementation.cache_tag):
+        if not _has_its_python(data_dir, folder):
             return False
         installed = _installed_rank(installed_package())
         return rank(build) > installed or (rank(build) == installed and mark == state.installed)
@@ -107,6 +125,12 @@ def read_state(data_dir: Path) -> UpdateState:
     )
 
 
+def _has_its_python(data_dir: Path, update: Path) -> bool:
+    if (brought := brought_python(data_dir, update)) is not None:
+        return python_in(brought) is not None
+    return text_of(update / PYTHON_FILE) in ("", installed_python().cache_tag)
+
+
 def write_state(data_dir: Path, state: UpdateState) -> None:
     marked = msgspec.structs.replace(state, installed=installation_mark())
     write_atomically(data_dir / FOLDER / STATE_FILE, msgspec.json.encode(marked))
@@ -120,7 +144,9 @@ def delete_unused_builds(data_dir: Path) -> None:
     state = read_state(data_dir)
     tried = state.canary.order.build if state.canary else None
     used = filter(None, (state.current, tried, state.way_back.build if state.way_back else None))
-    kept = {PACKAGE.parent.name, *(build_folder(data_dir, one).name for one in used)}
+    builds = [PACKAGE.parent, *(build_folder(data_dir, one) for one in used)]
+    pythons = filter(None, (brought_python(data_dir, one) for one in builds))
+    kept = {one.name for one in (*builds, *pythons)}
     for folder in versions_in(data_dir / FOLDER):
         if folder.name not in kept:
             delete_tree(folder, ignore_errors=True)
@@ -178,22 +204,36 @@ def committed_s(package: Path = PACKAGE) -> int:
     return 0
 
 
-def command_for(folder: Path | None, arguments: Sequence[str]) -> tuple[list[str], dict[str, str]]:
-    """Return the command and the environment that run the version in a folder.
+def brought_python(data_dir: Path, update: Path) -> Path | None:
+    """Return the folder of the Python on which an update runs; None for the installed Python."""
+    name = text_of(update / PYTHON_FILE)
+    return data_dir / FOLDER / name if name.startswith(BROUGHT_PYTHON) else None
+
+
+def python_in(folder: Path) -> Path | None:
+    """Return the program of the Python that is laid out in a folder as in a download."""
+    return next((path for pattern in _PYTHONS for path in folder.glob(pattern)), None)
+
+
+def command_for(
+    data_dir: Path, folder: Path | None, arguments: Sequence[str]
+) -> tuple[list[str], dict[str, str]]:
+    """Return the command and the environment that run the version in a folder, on its Python.
 
     None: the installed version. The programs that it starts import the same one.
     """
-    variables = dict(os.environ)
-    if sys.flags.ignore_environment:  # a download: these are meant for another Python
-        variables = {key: value for key, value in variables.items() if not key.startswith("PYTHON")}
-    paths = variables.pop("PYTHONPATH", "").split(os.pathsep)
-    if installed_package() != PACKAGE:
-        paths = [one for one in paths if one and Path(one) != PACKAGE.parent]
-    if paths := [*filter(None, (str(folder or ""), *paths))]:
+    installed = installed_python()
+    python, own_variables = [installed.executable, *installed.options], installed.variables
+    if folder and (brought := brought_python(data_dir, folder)) and (found := python_in(brought)):
+        python = [with_this_console(str(found)), "-s"]
+        own_variables = {"PYTHONPATH": str(next(brought.glob(_PACKAGES_OF_AN_APP), ""))}
+    variables = {key: value for key, value in os.environ.items() if not key.startswith("PYTHON")}
+    variables |= own_variables
+    if paths := [*filter(None, (str(folder or ""), variables.pop("PYTHONPATH", "")))]:
         variables["PYTHONPATH"] = os.pathsep.join(paths)
     variables[INSTALLED_VARIABLE] = str(installed_package())
-    python = [sys.executable, "-P", *(["-s"] if sys.flags.no_user_site else [])]
-    return [*python, "-m", f"{PACKAGE.name}.cli", *arguments], variables
+    variables[INSTALLED_PYTHON_VARIABLE] = json.dumps(installed._asdict())
+    return [*python, "-P", "-m", f"{PACKAGE.name}.cli", *arguments], variables
 
 
 def running_build() -> Build | None:
@@ -211,7 +251,7 @@ def _first_build() -> Build:
 
     return Build(
         id=_id_of(wheel_contents()), version=__version__,
-        committed_s=committed_s(), formats=f"{FORMAT} {local_formats()}",
+        committed_s=committed_s(), formats=f"{FORMAT} {local_formats()} updater:{UPDATER}",
     )  # fmt: skip
 
 
@@ -263,12 +303,13 @@ def install_by_hand(url: str) -> str:
         return f"Install the new version from {url}/get, and restart it."
     if _installer() not in ("pip", "uv"):
         return "Update it with the system's package manager, and restart it."
-    if "pipx" in Path(sys.prefix).parts:
+    python = installed_python()
+    if "pipx" in Path(python.prefix).parts:
         command = "pipx install --force"
     elif _installer() == "uv":
-        command = f"uv pip install --python {sys.executable} --reinstall-package flamenco-p2p"
+        command = f"uv pip install --python {python.executable} --reinstall-package flamenco-p2p"
     else:
-        command = f"{sys.executable} -m pip install --force-reinstall"
+        command = f"{python.executable} -m pip install --force-reinstall"
     return f"Run `{command} WHEEL` with the program from {url}/get, and restart it."
 
 
@@ -284,9 +325,10 @@ def _why_externally_managed() -> str:
         return "Another user has installed it."
     if standalone_folder() is not None:
         return ""
-    if sys.prefix == sys.base_prefix:
+    prefix = Path(installed_python().prefix)
+    if not (prefix / "pyvenv.cfg").exists():
         return "It is installed in a shared Python."
-    has_own_folder = any((Path(sys.prefix) / one).exists() for one in _MARKS_OF_TOOLS)
+    has_own_folder = any((prefix / one).exists() for one in _MARKS_OF_TOOLS)
     if not has_own_folder and _has_other_packages(package.parent):
         return "It shares its Python environment."
     return ""

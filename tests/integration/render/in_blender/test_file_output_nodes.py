@@ -1,14 +1,10 @@
 """Files of File Output nodes are saved next to the frames, in old and new versions of Blender."""
 
-import shutil
-import subprocess
-import tomllib
 from pathlib import Path
 
 import pytest
 
 from flamenco_p2p.farm.files import TaskFolders
-from flamenco_p2p.in_blender import loader
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
 from tests.support.forked_blender import OPTIONS
@@ -50,27 +46,3 @@ async def test_passes_are_saved_next_to_the_frames_without_name_conflicts(
             "graded/g{:04}.png",
         )
     }  # fmt: skip
-
-
-def test_a_running_node_of_0_1_0_gets_its_passes_with_the_new_files(
-    program: BlenderProgram, tmp_path: Path
-) -> None:
-    project, outputs = tmp_path / "project", tmp_path / "outputs"
-    project.mkdir()
-    make(program, project, "make_passes")
-    settings = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))
-    in_wheel = settings["tool"]["hatch"]["build"]["targets"]["wheel"]["force-include"]
-    for package in loader.PACKAGES:
-        shutil.copytree(package, tmp_path / "flamenco_p2p" / package.name)
-    (tmp_path / "flamenco_p2p/worker").mkdir()
-    source = "downloads/for_0_1_0/passes_in_blender.py"
-    shutil.copy(ROOT / source, tmp_path / in_wheel[source])
-
-    script = str(tmp_path / "flamenco_p2p/worker/passes_in_blender.py")  # as 0.1.0 calls it
-    call = f"import runpy; runpy.run_path({script!r})['save_beside_frames']({str(outputs)!r})"
-    render = [project / "passes.blend", "-o", f"{outputs}/shot/######", "-F", "PNG", "-f", "7"]
-    subprocess.run([*program.argv, *OPTIONS, "--python-expr", call, *render], check=True)
-
-    assert files_below(project) == {"passes.blend"}
-    expected = {"000007.png", "passes/depth_0007.png", "layers/shot_0007.exr"}
-    assert files_below(outputs / "shot") >= expected

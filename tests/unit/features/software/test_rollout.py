@@ -87,6 +87,13 @@ def test_the_offer_counts_the_machines_that_the_farm_can_update() -> None:
     assert (running.offer, running.headline) == ("", "Updating to 0.10.0: 2 machines left.")
 
 
+def test_a_machine_that_would_refuse_the_version_is_told_to_update_by_hand() -> None:
+    machines = [machine("a", NEW), machine("b", Build(id="c" * 16, version="0.5.0", formats="1"))]
+    report = farm_update(machines, (), WISH)
+    assert (report.offer, report.is_running, report.machines[1].state) == ("", False, "by-hand")
+    assert "by hand" in report.machines[1].text
+
+
 def test_a_later_commit_with_the_same_number_is_offered_by_its_time() -> None:
     later = Build(id="c" * 16, version=OLD.version, committed_s=1_800_000_000)
     report = farm_update([machine("a"), machine("b", later)], (), None)
