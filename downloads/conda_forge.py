@@ -12,7 +12,7 @@ from rattler import exceptions
 from downloads.retries import tries
 
 # Later packages are ignored, so that the same commit gives the same files.
-NEWEST = datetime(2026, 12, 1, tzinfo=UTC)
+NEWEST = datetime(2027, 1, 10, tzinfo=UTC)
 _BROKEN_DOWNLOAD = (
     exceptions.ExtractError, exceptions.FetchRepoDataError, exceptions.GatewayError,
     exceptions.InstallerError, exceptions.IoError,

@@ -19,7 +19,7 @@ def build(
 ) -> Iterator[tuple[Path, str]]:
     """Build the executable in `folder`; yield its path and a note for the person who builds it."""
     program = folder / "program"
-    is_portable = pythons.fetch("linux", program, is_required=is_release)
+    is_portable = pythons.fetch(SYSTEM, program, is_required=is_release)
     if not is_portable:
         _copy_own_python(program)
     (library,) = (program / "lib").glob("python3.*/")

@@ -8,8 +8,11 @@ from downloads import pythons
 from downloads.program import install, list_contents
 from downloads.signing import sign_app
 from downloads.tools import write_zip
+from flamenco_p2p.distribution.fetching import SYSTEMS
 from flamenco_p2p.distribution.packing import APP, app_info, script
 
+SYSTEM = "macos-arm64"
+SERIES = SYSTEMS[SYSTEM].python
 PLATFORM = "aarch64-apple-darwin"
 
 
@@ -20,18 +23,18 @@ def build(
     app = folder / APP
     resources = app / "Contents" / "Resources"
     resources.mkdir(parents=True)
-    has_python = pythons.fetch("macos", resources / "python", is_required=is_release)
-    install(wheel, resources / "packages", platform=PLATFORM, python=pythons.SERIES)
+    has_python = pythons.fetch(SYSTEM, resources / "python", is_required=is_release)
+    install(wheel, resources / "packages", platform=PLATFORM, python=SERIES)
     (resources / "CONTENTS.txt").write_text(
-        list_contents(resources / "packages", [pythons.PARTS] if has_python else [])
+        list_contents(resources / "packages", [pythons.PARTS.format(SERIES)] if has_python else [])
     )
     start = app / "Contents" / "MacOS" / "flamenco-p2p"
     start.parent.mkdir()
-    start.write_bytes(script("start_macos.sh"))
+    start.write_bytes(script("start_macos.sh", SERIES=SERIES))
     start.chmod(0o755)
     (app / "Contents" / "Info.plist").write_bytes(plistlib.dumps(app_info(version)))
     notes = [] if sign_app(app) else ["unsigned"]
-    notes += [] if has_python else [f"without Python: the Mac needs Python {pythons.SERIES}"]
+    notes += [] if has_python else [f"without Python: the Mac needs Python {SERIES}"]
     archive = folder / f"flamenco-p2p-{version}-macos-arm64.zip"
     write_zip(app, archive)
     yield archive, " ".join(notes)

@@ -12,7 +12,7 @@ from downloads import debian
 from downloads.release_files import digest
 from downloads.retries import tries
 
-VERSION = "5.2.5"
+VERSION = "5.2.6"
 MIRROR = "https://mirror.blender.org/release"
 """It redirects to an official mirror. download.blender.org refuses scripts at times."""
 LIBRARIES_DEBIAN = (

@@ -7,7 +7,7 @@ import rattler
 
 from downloads.conda_forge import NEWEST
 from downloads.program import HERE
-from flamenco_p2p.distribution.fetching import SERIES
+from flamenco_p2p.distribution import fetching
 
 # The folder of each system on conda-forge, and its oldest version.
 SYSTEMS = {
@@ -17,8 +17,8 @@ SYSTEMS = {
 }
 # Tk, line editing, tools for compilers, and what the systems or the packages have themselves.
 UNNEEDED = re.compile(
-    "tk|readline|ncurses|ld_impl.*|zstd|libpython|libgcc|libgomp|_openmp_mutex|vcomp14|vc|ucrt"
-    "|python_abi|tzdata|ca-certificates"
+    "tk|libedit|readline|ncurses|ld_impl.*|libpython|libgcc|libgomp|_openmp_mutex|vcomp14|vc|ucrt"
+    "|pip|python_abi|tzdata|ca-certificates"
 )
 
 
@@ -31,8 +31,9 @@ async def main() -> None:
             )
             for name, version in oldest.items()
         ]
+        python = f"python={fetching.SYSTEMS[system].python}"
         records = await rattler.solve(
-            ["conda-forge"], [f"python={SERIES}"], platforms=[rattler.Subdir(folder), "noarch"],
+            ["conda-forge"], [python], platforms=[rattler.Subdir(folder), "noarch"],
             virtual_packages=given, exclude_newer=NEWEST,
         )  # fmt: skip
         lines += sorted(

@@ -7,13 +7,13 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
-from downloads.pythons import SERIES
 from downloads.tools import run
+from flamenco_p2p.distribution.fetching import SYSTEMS
 
 Command = tuple[str, ...]
 
 ENTITLEMENTS = Path(__file__).with_name("entitlements.plist")
-_PYTHON = f"Contents/Resources/python/bin/python{SERIES}"
+_PYTHON = f"Contents/Resources/python/bin/python{SYSTEMS['macos-arm64'].python}"
 
 
 def windows_commands(setup: Path, signed: Path, environ: Mapping[str, str]) -> list[Command]:

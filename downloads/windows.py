@@ -12,8 +12,10 @@ from downloads import pythons
 from downloads.program import HERE, install, list_contents
 from downloads.signing import makensis, sign_for_windows
 from downloads.tools import run, write_zip
-from flamenco_p2p.distribution.packing import DATE, WINDOWS_PATHS, script
+from flamenco_p2p.distribution.fetching import SYSTEMS
+from flamenco_p2p.distribution.packing import DATE, WINDOWS_PATHS, script, windows_paths_file
 
+SERIES = SYSTEMS["windows-x64"].python
 PLATFORM = "x86_64-pc-windows-msvc"
 COMPRESSOR = "/SOLID lzma"
 SCRIPTS = HERE / "on_windows"
@@ -29,13 +31,15 @@ def build(
     program.mkdir()
     is_portable = pythons.fetch_for_windows(python, is_required=is_release)
     note = "" if is_portable else "with conda-forge's Python: no portable one could be downloaded"
-    install(wheel, python / "packages", platform=PLATFORM, python=pythons.SERIES)
-    (python / "python313._pth").write_bytes(WINDOWS_PATHS)
+    install(wheel, python / "packages", platform=PLATFORM, python=SERIES)
+    (python / windows_paths_file(SERIES)).write_bytes(WINDOWS_PATHS)
     (python / "packages" / "sitecustomize.py").write_bytes(script("sitecustomize_windows.py"))
     for name, (interpreter, file) in _PROGRAMS.items():
         source = (SCRIPTS / file).read_text("utf-8")
         (program / name).write_bytes(launcher(rf"<launcher_dir>\python\{interpreter}.exe", source))
-    (program / "CONTENTS.txt").write_text(list_contents(python / "packages", [pythons.PARTS]))
+    (program / "CONTENTS.txt").write_text(
+        list_contents(python / "packages", [pythons.PARTS.format(SERIES)])
+    )
     shutil.copy(HERE.parent / "src/flamenco_p2p/icons/favicon.ico", program / "icon.ico")
     name = f"flamenco-p2p-{version}-windows-x64"
     note = note if sign_for_windows(program) else f"unsigned {note}"

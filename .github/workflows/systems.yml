@@ -26,16 +26,16 @@ jobs:
     timeout-minutes: 90
     steps:
       - run: git config --global core.autocrlf false # tests compare files byte by byte
-      - uses: actions/checkout@v5
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - run: python -m pip install -c tests/constraints.txt -e '.[embedded,test]'
       - run: CI=false python -m tests # those that need Debian's programs are skipped
       - run: flamenco-p2p selftest --report selftest.txt
         if: ${{ !cancelled() }}
         continue-on-error: true # it judges the network, too, and a Mac runner has no multicast
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
           name: selftest-${{ matrix.system }}
@@ -47,16 +47,16 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - run: python -m pip install -c tests/constraints.txt -e '.[downloads]'
       - run: python -m downloads --release
         env:
           SIGN_WINDOWS_COMMAND: ${{ secrets.SIGN_WINDOWS_COMMAND }}
           SIGN_MACOS_COMMAND: ${{ secrets.SIGN_MACOS_COMMAND }}
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: downloads
           path: dist/
@@ -71,16 +71,16 @@ jobs:
     runs-on: ${{ matrix.system }}
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
-      - uses: actions/download-artifact@v7
+          python-version-file: .python-version
+      - uses: actions/download-artifact@v8
         with:
           name: downloads
           path: dist/
       - run: python -m downloads.check
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: checked-${{ matrix.system }}
           path: dist/checked/
@@ -91,7 +91,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: docker compose --file examples/compose.yaml up --wait # builds it; ends when it is healthy
         env:
           NODE_NETWORK: bridge # so that the node meets no farm
@@ -105,15 +105,15 @@ jobs:
     permissions:
       contents: write # for the release
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
-      - uses: actions/download-artifact@v7
+          python-version-file: .python-version
+      - uses: actions/download-artifact@v8
         with:
           name: downloads
           path: dist/
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@v8
         with:
           pattern: checked-*
           merge-multiple: true

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from downloads import linux, lit_html, signing
+from downloads import linux, lit_html, macos, signing
 from downloads.program import HERE, list_contents
 from downloads.version import RELEASE, version
 from flamenco_p2p.distribution import packing
@@ -64,7 +64,8 @@ def test_the_app_may_ask_for_the_permission_to_shut_down(tmp_path: Path) -> None
     environ = {"SIGN_MACOS_P12": "m.p12", "SIGN_MACOS_API_KEY_FILE": "k"}
     sign, _ = signing.macos_commands(tmp_path, environ)
     (python,) = re.findall(
-        r"\$resources(/python/bin/[\w.]+)", (packing.SCRIPTS / "start_macos.sh").read_text()
+        r"\$resources(/python/bin/[\w.]+)",
+        packing.script("start_macos.sh", SERIES=macos.SERIES).decode(),
     )
     assert f"Contents/Resources{python}:{signing.ENTITLEMENTS}" in sign
     rights = plistlib.loads(signing.ENTITLEMENTS.read_bytes())

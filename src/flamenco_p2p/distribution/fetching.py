@@ -27,18 +27,18 @@ from flamenco_p2p.distribution.mirrors import Mirror
 from flamenco_p2p.distribution.packing import Files
 from flamenco_p2p.rules.requirements import applicable
 
-SERIES: Final = "3.13"
-
 
 class System(NamedTuple):
     """A system for which a download can be fetched, as markers and wheels name it."""
 
+    python: str  # the series in its download; conda-forge has no newer one for this system
     markers: dict[str, str]
     platforms: tuple[str, ...]
 
 
 SYSTEMS: Final = {
     "windows-x64": System(
+        "3.14",
         {
             "os_name": "nt",
             "sys_platform": "win32",
@@ -48,6 +48,7 @@ SYSTEMS: Final = {
         ("win_amd64",),
     ),
     "macos-arm64": System(
+        "3.14",
         {
             "os_name": "posix",
             "sys_platform": "darwin",
@@ -57,6 +58,7 @@ SYSTEMS: Final = {
         tuple(tags.mac_platforms((11, 0), "arm64")),
     ),
     "linux-x86_64": System(
+        "3.15",
         {
             "os_name": "posix",
             "sys_platform": "linux",
@@ -71,8 +73,6 @@ SYSTEMS: Final = {
         ),
     ),
 }
-
-_PYTHON_MARKERS: Final = {"python_version": SERIES, "python_full_version": f"{SERIES}.0"}
 
 
 def _pins(name: str) -> str:
@@ -96,8 +96,9 @@ def fetch(system: str) -> Files:
     packages: Files = {}
     for url, sha in _wheels(index, system):
         packages |= unzipped(_checked(index, url, sha))
-    needed = packing.windows_python if system.startswith("windows") else _posix_python
-    return packing.laid_out(system, SERIES, needed(python), packages)
+    series, is_windows = SYSTEMS[system].python, system.startswith("windows")
+    needed = packing.windows_python(python) if is_windows else _posix_python(python, series)
+    return packing.laid_out(system, series, needed, packages)
 
 
 def _wheels(index: Mirror, system: str) -> Iterator[tuple[str, str]]:
@@ -120,15 +121,17 @@ def _wheels(index: Mirror, system: str) -> Iterator[tuple[str, str]]:
 
 def _pinned_packages(system: str) -> Iterator[tuple[str, list[str]]]:
     """Yield the name and the allowed hashes of each package that a system needs."""
+    series, markers, _ = SYSTEMS[system]
+    markers = markers | {"python_version": series, "python_full_version": f"{series}.0"}
     for line in _pins("packages.txt").replace("\\\n", "").splitlines():
         requirement, *hashes = map(str.strip, line.split("--hash=sha256:"))
-        for needed in applicable([requirement], SYSTEMS[system].markers | _PYTHON_MARKERS):
+        for needed in applicable([requirement], markers):
             yield needed.name, hashes
 
 
 def _supported_tags(system: str) -> set[tags.Tag]:
-    python, platforms = Version(SERIES).release, SYSTEMS[system].platforms
-    abi = f"cp{SERIES.replace('.', '')}"
+    series, _, platforms = SYSTEMS[system]
+    python, abi = Version(series).release, f"cp{series.replace('.', '')}"
     return {
         *tags.cpython_tags(python, [abi], platforms),
         *tags.compatible_tags(python, abi, platforms),
@@ -170,9 +173,9 @@ def _conda_files(content: bytes) -> Files:
         return files
 
 
-def _posix_python(files: Files) -> Files:
+def _posix_python(files: Files, series: str) -> Files:
     """Return the needed files. Of a library's names, programs ask for the one that it contains."""
-    python = (f"bin/python{SERIES}", f"lib/python{SERIES}/")
+    python = (f"bin/python{series}", f"lib/python{series}/")
     return {
         path: content
         for path, content in files.items()

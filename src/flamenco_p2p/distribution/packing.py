@@ -48,6 +48,10 @@ def download_name(system: str, version: str) -> str:
     return f"flamenco-p2p-{version}-{system}{'' if system.startswith('linux') else '.zip'}"
 
 
+def windows_paths_file(series: str) -> str:
+    return f"python{series.replace('.', '')}._pth"
+
+
 def script(name: str, **values: str) -> bytes:
     """Return a file of `scripts`, with values in its placeholders."""
     text = (SCRIPTS / name).read_text("utf-8")  # a checkout on Windows has other line ends
@@ -85,19 +89,19 @@ def windows_python(files: Files) -> Files:
 
 
 def laid_out(system: str, series: str, python: Files, packages: Files) -> Files:
-    """Return the folder of a download without the program. `series`: such as "3.13"."""
+    """Return the folder of a download without the program. `series`: such as "3.15"."""
     names = sorted({path.partition("/")[0] for path in packages if ".dist-info/" in path})
     lines = (f"Python {series}, and the packages whose licences are in these folders:", *names, "")
     contents = {"CONTENTS.txt": "\n".join(lines).encode()}
     if system.startswith("windows"):
         packages = packages | {"sitecustomize.py": script("sitecustomize_windows.py")}
-        paths = {f"python{series.replace('.', '')}._pth": WINDOWS_PATHS}
+        paths = {windows_paths_file(series): WINDOWS_PATHS}
         inner = python | paths | below("packages", packages)
         return contents | below("python", inner) | {"flamenco-p2p.cmd": _WINDOWS_COMMAND}
     packages = packages | {"sitecustomize.py": script("sitecustomize_posix.py")}
     if system.startswith("macos"):
         resources = contents | below("python", python) | below("packages", packages)
-        start = {"Contents/MacOS/flamenco-p2p": script("start_macos.sh")}
+        start = {"Contents/MacOS/flamenco-p2p": script("start_macos.sh", SERIES=series)}
         return start | below("Contents/Resources", resources)
     start = {"bin/flamenco-p2p": script("flamenco-p2p.sh", PYTHON=f"python{series}")}
     return contents | python | start | below(f"lib/python{series}/site-packages", packages)

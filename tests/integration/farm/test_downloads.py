@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from downloads import check, linux
+from downloads import check, linux, macos
 from downloads.program import build_wheel
 from downloads.release_files import DOWNLOADS, obstacles, receipt
 from downloads.tools import write_zip
@@ -185,9 +185,9 @@ def test_peoples_files_outlast_install_start_update_leave_and_removal(
 def app_on_this_python(folder: Path) -> Path:
     """Return the start script of a Mac's app that has no Python of its own."""
     start = folder / "Render Farm.app/Contents/MacOS/flamenco-p2p"
-    python = start.parents[1] / "Resources/python/bin/python3.13"
+    python = start.parents[1] / f"Resources/python/bin/python{macos.SERIES}"
     for path, text in (
-        (start, (packing.SCRIPTS / "start_macos.sh").read_text()),
+        (start, packing.script("start_macos.sh", SERIES=macos.SERIES).decode()),
         (python, f'#!/bin/sh\nunset PYTHONPYCACHEPREFIX\nexec "{sys.executable}" "$@"\n'),
     ):
         path.parent.mkdir(parents=True)

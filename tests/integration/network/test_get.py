@@ -110,8 +110,8 @@ def pinned_files(package: Path) -> dict[str, bytes]:
     """Let an installation expect a tiny Python and one package; return an index that has them."""
     wheels = {
         f"click-1-{tags}.whl": zipped({"click/core.py": tags.encode()})
-        for tags in ("py3-none-any", "cp313-cp313-win_amd64", "cp313-cp313t-win_amd64",
-                     "cp311-cp311-win_amd64", "cp313-cp313-win32", "cp313-abi3-win_amd64")
+        for tags in ("py3-none-any", "cp314-cp314-win_amd64", "cp314-cp314t-win_amd64",
+                     "cp313-cp313-win_amd64", "cp314-cp314-win32", "cp314-abi3-win_amd64")
     }  # fmt: skip
     hashes = {name: hashlib.sha256(content).hexdigest() for name, content in wheels.items()}
     pinned = "".join(
@@ -180,7 +180,7 @@ def test_one_click_fetches_another_system_for_all_members_of_a_locked_farm(
         assert visit(studio, visitor, anna, FETCH, "POST")[0] == 401
         assert visit(studio, visitor, anna, "/get/windows-x64")[0] == 404
         assert asked == []
-        for path in ("/conda-forge/win-64/python.conda", "/click-1-cp313-cp313-win_amd64.whl"):
+        for path in ("/conda-forge/win-64/python.conda", "/click-1-cp314-cp314-win_amd64.whl"):
             files[path] += b"changed"
             assert f"{path.rpartition('/')[2]} has arrived with another hash" in refusal()
             files[path] = files[path].removesuffix(b"changed")
@@ -199,7 +199,7 @@ def test_one_click_fetches_another_system_for_all_members_of_a_locked_farm(
     assert origin["url"] == f"http://{bert.address}:{PORT}"
     (name,) = (one for one in addon.namelist() if one.endswith("-windows-x64.zip"))
     python = zipfile.Path(io.BytesIO(addon.read(name)), "flamenco-p2p/python/")
-    assert (python / "packages/click/core.py").read_text() == "cp313-cp313-win_amd64"
+    assert (python / "packages/click/core.py").read_text() == "cp314-cp314-win_amd64"
     for path in ("python.exe", "DLLs/ffi.dll", "packages/flamenco_p2p/cli/__init__.py"):
         assert (python / path).is_file()
     assert not (python / "Lib/test/a.py").is_file()

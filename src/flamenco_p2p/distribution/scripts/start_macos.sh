@@ -6,9 +6,9 @@ case "$0" in */AppTranslocation/*)
     exit 2
 esac
 resources=$(cd "$(dirname "$0")/../Resources" && pwd)
-for python in "$resources/python/bin/python3.13" \
-    /Library/Frameworks/Python.framework/Versions/3.13/bin/python3.13 \
-    /opt/homebrew/bin/python3.13; do
+for python in "$resources/python/bin/python@SERIES@" \
+    /Library/Frameworks/Python.framework/Versions/@SERIES@/bin/python@SERIES@ \
+    /opt/homebrew/bin/python@SERIES@; do
     if [ -x "$python" ]; then
         export PYTHONPATH="$resources/packages"
         export PYTHONPYCACHEPREFIX="$HOME/Library/Caches/flamenco-p2p/python" # keeps the signature valid
@@ -21,5 +21,5 @@ for python in "$resources/python/bin/python3.13" \
         exec "$python" -P -m flamenco_p2p.cli "$@"
     fi
 done
-osascript -e 'display alert "flamenco-p2p needs Python 3.13" message "Install it from python.org."'
+osascript -e 'display alert "flamenco-p2p needs Python @SERIES@" message "Install it from python.org."'
 exit 2
