@@ -86,7 +86,7 @@ def run_quick_lane(output: IO[bytes]) -> int:
 def run_on_windows(arguments: Sequence[str], output: IO[bytes], *, lists_drives: bool) -> int:
     """Run pytest on Windows' Python; return 0 if all tests succeed."""
     leave_the_machines_network()
-    variables = {
+    variables = wine.WITH_BLENDER | {
         "PYTHONPATH": wine.on_drive_z(wine.ROOT / "src"),
         "PYTHONIOENCODING": "utf-8",  # for a pipe, Windows would use a code page
         # Compiled tests contain their paths, so Linux cannot use them.

@@ -1,4 +1,4 @@
-"""A Windows machine made of Wine, with Python 3.11, the program's libraries and Blender."""
+"""A Windows machine made of Wine, with the program's libraries, and Blender in its own Python."""
 
 import ctypes
 import hashlib
@@ -15,12 +15,17 @@ from pathlib import Path
 from typing import IO
 
 from downloads import conda_forge, tools, windows
+from flamenco_p2p.worker.programs import PYTHON_VARIABLE
+from tests.support.versions import MAIN_SERIES
+from tests.tools.lanes import wheels
 
 ROOT = Path(__file__).parents[3]
 TOOLS = Path(sys.prefix) / "windows"
 """What `prepare` installs. Tests only read it."""
 USER = "Jörg 渲染"
-PYTHON = r"C:\Python311\python.exe"
+PYTHON = r"C:\Python\python.exe"
+BLENDERS_PYTHON = r"C:\Bpy\python.exe"
+WITH_BLENDER = {PYTHON_VARIABLE: BLENDERS_PYTHON}
 LIMIT_S = 480.0  # against hanging; beside another lane, Wine may take minutes for one command
 
 # The three drivers would poll for joysticks and USB devices all the time.
@@ -64,26 +69,34 @@ def use_fixed_addresses() -> None:
 def prepare() -> None:
     """Install Python with its packages, and a new Windows, unless they are up to date."""
     sources = (ROOT / "pyproject.toml").read_bytes().partition(b"[project.scripts]")[0]
+    sources += f"{windows.SERIES} {wheels.SERIES[MAIN_SERIES]}".encode()
     mark = TOOLS / hashlib.sha256(sources + Path(__file__).read_bytes()).hexdigest()[:12]
     if not mark.exists():
         shutil.rmtree(TOOLS, ignore_errors=True)
         TOOLS.mkdir()
         with ThreadPoolExecutor() as threads:
-            for step in [threads.submit(_install_python), threads.submit(_install_windows)]:
+            for step in [threads.submit(_install_pythons), threads.submit(_install_windows)]:
                 step.result()
         mark.touch()
 
 
-def _install_python() -> None:
-    conda_forge.install_windows_python("3.11", TOOLS / "python")
+def _install_pythons() -> None:
+    program = ("--requirement", str(ROOT / "pyproject.toml"), "--extra=embedded", "--extra=test")
+    _install_python(TOOLS / "python", windows.SERIES, *program, "pip")
     keep_wake_ups(TOOLS / "python")
     _link_random_bytes(TOOLS / "python")
+    version = wheels.SERIES[MAIN_SERIES]
+    _install_python(TOOLS / "bpy", wheels.PYTHONS[version], f"bpy=={version}")
+    _avoid_placeholders(TOOLS / "bpy/Lib/site-packages/bpy/__init__.pyd")
+
+
+def _install_python(folder: Path, series: str, *packages: str) -> None:
+    conda_forge.install_windows_python(series, folder)
+    (folder / "DLLs/_wmi.pyd").unlink()  # Wine 8 lacks a function for it; downloads leave it out
     tools.run(
-        "uv", "pip", "install", "--quiet", "--target", str(TOOLS / "python/Lib/site-packages"),
-        "--python-platform", windows.PLATFORM, "--python-version", "3.11",
-        "--requirement", str(ROOT / "pyproject.toml"), "--extra=embedded", "--extra=test", "pip",
+        "uv", "pip", "install", "--quiet", "--target", str(folder / "Lib/site-packages"),
+        "--python-platform", windows.PLATFORM, "--python-version", series, *packages,
     )  # fmt: skip
-    _avoid_placeholders(TOOLS / "python/Lib/site-packages/bpy/__init__.pyd")
 
 
 def keep_wake_ups(python: Path) -> None:
@@ -131,7 +144,8 @@ def new_windows(folder: Path, *, lists_drives: bool) -> Iterator[Windows]:
         ignore=shutil.ignore_patterns(system.name, "wineserver"),
     )  # fmt: skip
     (folder / "drive_c" / system.name).symlink_to(system)
-    (folder / "drive_c" / "Python311").symlink_to(TOOLS / "python")
+    (folder / "drive_c" / "Python").symlink_to(TOOLS / "python")
+    (folder / "drive_c" / "Bpy").symlink_to(TOOLS / "bpy")
     machine = Windows(folder)
     try:
         machine.boot(lists_drives=lists_drives)

@@ -18,7 +18,7 @@ from tests import NO_POWER
 from tests.integration.farm.api import requests
 from tests.integration.farm.removal import wait_for_report
 from tests.integration.windows.wine import LIMIT_S, USER, Program, Windows
-from tests.support.embedded import EMBEDDED_BLENDER
+from tests.support.embedded import EMBEDDED_BLENDER, WITH_EMBEDDED
 
 HOME = rf"C:\users\{USER}"
 SETTINGS = NO_POWER | {
@@ -184,6 +184,7 @@ def on_windows(windows: Windows, *program: str, data: Path | None = None) -> Mac
 
 def on_linux(home: Path, program: Sequence[object]) -> Machine:
     variables = SETTINGS | {"HOME": str(home), "PATH": "/usr/bin:/bin", "LC_ALL": "C.UTF-8"}
+    variables |= WITH_EMBEDDED
     return Machine(
         lambda *arguments, output: Program([*program, *arguments], output, env=variables, cwd=home),
         home / ".local/share/flamenco-p2p",

@@ -22,6 +22,7 @@ from tests.integration.windows.farms.built_downloads import (
 )
 from tests.integration.windows.farms.machines import HOME, eventually, on_windows, run
 from tests.integration.windows.wine import (
+    BLENDERS_PYTHON,
     LIMIT_S,
     PYTHON,
     ROOT,
@@ -62,7 +63,7 @@ def test_each_download_passes_the_check_before_a_release_whatever_another_python
         (dist / file.name).symlink_to(file)
     write_addon_with_node(built[".zip"], dist / addon_name(built[".zip"].name))
     source = blender_mirror.embedded_as_program(on_drive_z(EMBEDDED_SCRIPT))
-    blender = launcher(f"{PYTHON} -E", END_AT_ONCE + source)
+    blender = launcher(f"{BLENDERS_PYTHON} -E", END_AT_ONCE + source)
     blender_mirror.release(tmp_path / "mirror", "windows-x64", "blender.exe", blender)
     with (
         new_windows(tmp_path / "wine", lists_drives=False) as windows,
@@ -141,7 +142,7 @@ def test_each_native_file_is_signed_once_and_still_runs(way, windows, tmp_path, 
     (folder := tmp_path / "program/a b").mkdir(parents=True)
     (folder / "text.txt").write_text("MZ")
     (program := folder / "hello.exe").write_bytes(launcher(PYTHON, "print('hello')"))
-    library = Path(shutil.copy(next(windows.file("C:/Python311").rglob("_core*.pyd")), folder))
+    library = Path(shutil.copy(next(windows.file("C:/Python").rglob("_core*.pyd")), folder))
     assert signing.sign_for_windows(folder.parent)
     signed = program.read_bytes()
     for file in (program, library):

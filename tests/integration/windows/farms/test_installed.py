@@ -27,6 +27,7 @@ from tests.integration.windows.farms.machines import (
     run,
 )
 from tests.integration.windows.wine import (
+    BLENDERS_PYTHON,
     LIMIT_S,
     PYTHON,
     ROOT,
@@ -64,9 +65,9 @@ pytestmark = [pytest.mark.timeout(4 * LIMIT_S), pytest.mark.in_order]
 @pytest.fixture(scope="module")
 def installed(windows, built: dict[str, Path]) -> Machine:
     """A machine with a browser and a Blender in its usual place, after the installer has run."""
-    blender = windows.file(r"C:\Program Files\Blender Foundation\Blender 5.0\blender.exe")
+    blender = windows.file(r"C:\Program Files\Blender Foundation\Blender 5.2\blender.exe")
     blender.parent.mkdir(parents=True)
-    blender.write_bytes(launcher(PYTHON, BLENDER))
+    blender.write_bytes(launcher(BLENDERS_PYTHON, BLENDER))
     windows.file("C:/browser.exe").write_bytes(launcher(PYTHON.replace(".exe", "w.exe"), BROWSER))
     key = r"HKCR\http\shell\open"
     run(windows.start, "reg", "delete", key, "/f")
@@ -222,13 +223,13 @@ def test_the_addon_starts_a_node_that_needs_neither_it_nor_blenders_process(
     windows, built, linux, tmp_path: Path
 ) -> None:
     def in_blender(*steps: str) -> None:
-        run_installer(windows.start, PYTHON, r"C:\artist.py", "--", *steps)
+        run_installer(windows.start, BLENDERS_PYTHON, r"C:\artist.py", "--", *steps)
 
     own = rf"{HOME}\AppData\Local\flamenco-p2p"
     pc = on_windows(windows, rf"{own}\program\current\flamenco-p2p\flamenco-p2p.exe")
     windows.file("C:/artist.py").write_text(AS_AN_ARTIST, "utf-8")
     windows.file(PORTABLE).parent.mkdir()
-    windows.file(PORTABLE).write_bytes(launcher(PYTHON, BLENDER))
+    windows.file(PORTABLE).write_bytes(launcher(BLENDERS_PYTHON, BLENDER))
     write_addon_with_node(built[".zip"], addon := tmp_path / "addon.zip")
     in_blender(f"install={on_drive_z(addon)}", "click", "uninstall")
     assert not [*windows.file(HOME).rglob("flamenco_p2p_addon")]

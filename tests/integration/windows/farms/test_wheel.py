@@ -1,4 +1,4 @@
-"""The wheel in an environment of Python 3.11, as pipx and the line of `/get` install it."""
+"""The wheel in an environment of its own, as pipx and the line of `/get` install it."""
 
 import io
 import shutil
@@ -19,7 +19,13 @@ from tests.integration.windows.farms.machines import (
     processes,
     run,
 )
-from tests.integration.windows.wine import LIMIT_S, PYTHON, on_drive_z
+from tests.integration.windows.wine import (
+    BLENDERS_PYTHON,
+    LIMIT_S,
+    PYTHON,
+    WITH_BLENDER,
+    on_drive_z,
+)
 
 SCRIPTS = rf"{HOME}\.flamenco-p2p\Scripts"
 PROJECT = rf"{HOME}\Mes scènes"
@@ -51,6 +57,7 @@ def installed(windows, wheel: Path, shot) -> Iterator[Machine]:
     pip = (rf"{SCRIPTS}\python.exe", "-m", "pip", "install", "--no-index", "--no-compile")
     run(windows.start, *pip, f"{on_drive_z(wheel)}[embedded]")
     shutil.copytree(shot.project, windows.file(PROJECT))
+    windows.variables |= WITH_BLENDER
     machine = on_windows(windows, rf"{SCRIPTS}\flamenco-p2p.exe")
     machine.start("--name", "pc")
     yield machine
@@ -206,7 +213,7 @@ def test_linux_renders_for_windows_in_a_locked_farm(pc, linux, windows, shot) ->
     linux.start("--name", "box", "--join", pc.url.removeprefix("http://"))
     pc.run("lock", "--yes")
     linux.run("worker", "pc", "sleep")
-    run(windows.start, PYTHON, "-c", SAVE_WITH_ABSOLUTE_PATHS, rf"{PROJECT}\shot.blend")
+    run(windows.start, BLENDERS_PYTHON, "-c", SAVE_WITH_ABSOLUTE_PATHS, rf"{PROJECT}\shot.blend")
     said = pc.run("submit", r"C:\absolute.blend", "--output", r"C:\from box", "--wait")
     shot.check(windows.file("C:/from box"))
     tasks = linux.run("tasks", "last").split()
