@@ -214,6 +214,10 @@ class FarmClient:
         """Request an action on a job, such as "repair". `body` has the request's fields."""
         self._json("POST", f"{_P2P}/jobs/{job_id}/{action}", body or None)
 
+    def copy_lacking_files(self, job_id: str) -> None:
+        """Go on with a job in a new version that has the files which its scripts have missed."""
+        self._json("POST", f"{_P2P}/jobs/{job_id}/render-again?copy_files=true", timeout_s=None)
+
     def set_status(self, job_id: str, status: str, reason: str) -> None:
         body = {"status": status, "reason": reason}
         self._json("POST", f"{_V3}/jobs/{job_id}/setstatus", body)

@@ -325,6 +325,8 @@ class FLAMENCO_P2P_OT_repair_job(bpy.types.Operator):
     repair: StringProperty(options={"HIDDEN"})
 
     def execute(self, _context):
+        if self.repair == "copy":
+            return _change_job(self, FarmClient.copy_lacking_files)
         return _change_job(self, FarmClient.act, "repair", kind=self.repair)
 
 

@@ -29,11 +29,12 @@ class JobState(StrEnum):
 
 
 class RepairKind(StrEnum):
-    """What removes the cause of a failure without another file."""
+    """What removes the cause of a failure without an edit of the scene."""
 
     AGAIN = "again"  # people have removed it
     BLENDER = "blender"  # another version renders the rest
     CAMERA = "camera"
+    COPY = "copy"  # only on the artist's machine, as a new version
     CPU = "cpu"
     DENOISER = "denoiser"
     MEMORY = "memory"
@@ -46,6 +47,11 @@ class Repair(Struct, frozen=True, kw_only=True):
 
     kind: RepairKind
     label: str
+
+    @property
+    def replaces_remedy(self) -> bool:
+        """Whether the button says enough. People must see which files they would give away."""
+        return self.kind is not RepairKind.COPY
 
 
 class BlenderCosts(Struct, frozen=True, omit_defaults=True):

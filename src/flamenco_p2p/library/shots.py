@@ -22,7 +22,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError, Refused
 from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE, default_output_root
 from flamenco_p2p.common.jobs.variants import check_count
-from flamenco_p2p.common.notices import remarks, warnings
+from flamenco_p2p.common.notices import warnings
 from flamenco_p2p.common.text import count_noun, join_names, normalize_name
 from flamenco_p2p.data_folder import cache_folder
 from flamenco_p2p.farm.error_groups import single_error
@@ -33,7 +33,6 @@ from flamenco_p2p.library.node_submission import run_preflight
 from flamenco_p2p.library.shot_files import common_name, find_shots, shot_names
 from flamenco_p2p.library.submission import Planned, Submitted, Submitter
 from flamenco_p2p.library.target import local_node_token
-from flamenco_p2p.library.views import view_of
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_ROOT_SETTING
 from flamenco_p2p.rules.frames.frame_ranges import parse_frames
 from flamenco_p2p.store.local.digests import DigestCache
@@ -51,7 +50,6 @@ from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.submissions import PreflightWanted, Problem
 
 _AT_ONCE: Final = 2  # each may fill much of the memory
-_LACKS_FILE: Final = (remarks.NOT_COPIED, remarks.MAYBE_NOT_COPIED)
 
 
 @dataclass(eq=False)
@@ -108,7 +106,6 @@ class Shots:
         self._is_many, self._checks_in_full = len(files) > 1, False
         self._blenders = KeptBlenders()
         self._unfinished: set[str] = set()  # ids, among the jobs that are up to date
-        self._lacking: dict[str, list[str]] = {}  # names of such jobs, by their notice of a file
         for shot in self.shots if self._is_many else ():
             shot.request = replace(shot.request, name=shot.name, blenders=self._blenders)
 
@@ -148,7 +145,6 @@ class Shots:
                 names = join_names(waiting, 3)
                 self.caveats.append(f"Earlier jobs of {names} are not finished yet.")
             self.caveats += filter(None, map(_other_scenes_note, self.shots))
-            self.caveats += (f"{join_names(by, 3)}: {text}" for text, by in self._lacking.items())
             for caveat in self.caveats:
                 submitter.warn(caveat)
         await asyncio.to_thread(self._refuse_same_outputs)
@@ -201,10 +197,7 @@ class Shots:
                 shot.libraries = {path_key(one) for job in shot.current for one in job.libraries}
                 for job in shot.current:
                     shot.reads |= read_names((file.path for file, _ in job.files), job.searches)
-                    view = view_of(await comparison.details(job.job_id))
-                    for notice in (one for one in view.notices if one.code in _LACKS_FILE):
-                        self._lacking.setdefault(notice.details, []).append(job.job["name"])
-                    if view.status != "completed":
+                    if await comparison.status(job.job_id) != "completed":
                         self._unfinished.add(job.job_id)
 
     def _inputs(self) -> list[_Input]:

@@ -161,7 +161,8 @@ RENDER_JOB_AGAIN = Route[None, shots.ShotsSubmission](
     "Submit the job's present files in the same way; only for that user.",
     Role.MACHINE, errors=(403, 404), limit_s=math.inf,
     query={"only_frames": "Render these, and keep the others from the last version.",
-           "changed_frames": "true: render those that have changed since that version."})
+           "changed_frames": "true: render those that have changed since that version.",
+           "copy_files": "true: add the files that the job has lacked, and keep its frames."})
 FETCH_JOB_VERSION = Route[None, job_versions.JobVersion](
     "GET", "/api/p2p/v1/jobs/{job_id}/version", "jobs.versions.fetch_job_version",
     "Get what changed in this version of a shot, and whether the caller can go back to it.",

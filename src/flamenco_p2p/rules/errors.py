@@ -116,7 +116,9 @@ def join_errors(parts: Sequence[Notice], *known: str) -> Notice:
     code, *others = [one for one in _RANKED if one in codes] or [errors.UNKNOWN]
     *before, last = map(str, parts)
     text = " ".join((*map(end_sentence, before), last))
-    return Notice(code, {"text": text, **dict.fromkeys(others, True)})
+    error = Notice(code, {"text": text, **dict.fromkeys(others, True)})
+    files = [file for one in parts for file in wanted_files(one)]
+    return error.with_values(files="\n".join(files)) if files else error
 
 
 @lru_cache(1024)
@@ -263,12 +265,18 @@ def remedy_for(error: Notice, machines: Sequence[str] = ()) -> str:
     if machines and error.code == errors.CRASHED:
         error = Notice(errors.CRASHED_ON_SEVERAL if machines[1:] else errors.CRASHED_ON_ONE)
     names = " and ".join(machines) if len(machines) <= 2 else join_names(machines, 3)
+    error = error.with_values(wanted=", ".join(f"“{one}”" for one in wanted_files(error)))
     return words(error.with_values(machines=names) if names else error).remedy
+
+
+def wanted_files(error: Notice) -> list[str]:
+    """Return the globs, on the artist's machine, of the files that an error says a job lacks."""
+    return str(error.values.get("files", "")).splitlines()
 
 
 def needs_new_file(error: Notice) -> bool:
     """Return whether an error lies in the job's file, so that trying again cannot help."""
-    return error.code in (*_OF_WHOLE_SCENES, *_OF_PYTHON, *_OF_COPIED_ADDONS)
+    return error.code in (*_OF_WHOLE_SCENES, *_OF_PYTHON, *_OF_COPIED_ADDONS, errors.NOT_COPIED)
 
 
 def concerns_whole_scene(error: Notice) -> bool:

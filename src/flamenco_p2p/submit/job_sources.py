@@ -209,9 +209,9 @@ class JobSources:
             files.append((file, sha or (self.digest(file) if hashed_bytes >= 0 else "")))
         source = structs.replace(source, files=files)
         own = source.folders[0] if source.has_own_folder and source.folders else ""
-        shot = _short_hash(source.wanted.blendfile)
+        shot = short_hash(source.wanted.blendfile)
         self.folder.mkdir(parents=True, exist_ok=True)
-        path = self.folder / f"{source.job_id}.{shot}.{_short_hash(own)}.json"
+        path = self.folder / f"{source.job_id}.{shot}.{short_hash(own)}.json"
         write_quickly(path, msgspec.json.encode(source))
         return source
 
@@ -249,7 +249,7 @@ class JobSources:
         A path is that of a .blend, or of a job's own output folder. If the artist has gone back
         to a job, it counts as submitted at that time.
         """
-        keys = {*jobs, *map(_short_hash, paths)}
+        keys = {*jobs, *map(short_hash, paths)}
         names = (one for one in self._names if not keys.isdisjoint(one.split(".")))
         found = (read_json(self.folder / one, JobSource) for one in names)
         return sorted(filter(None, found), key=lambda one: -max(one.scanned_ms, one.reverted_ms))
@@ -259,5 +259,5 @@ class JobSources:
         return [path.name for path in self.folder.glob("*.json")]
 
 
-def _short_hash(path: str | Path) -> str:
+def short_hash(path: str | Path) -> str:
     return hashlib.sha256(os.fsencode(path_key(path))).hexdigest()[:16]

@@ -1,6 +1,7 @@
 """Write the file that tells workers where a job's files came from, and which were not copied."""
 
 import os
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from posixpath import basename, dirname
@@ -22,10 +23,12 @@ MAX_FOLDERS: Final = 300
 MAX_NAMES: Final = 20_000
 
 
-def origins_file(scan: ScanResult, blendfile: Path, output: str, folder: Path) -> NeededFile:
+def origins_file(
+    scan: ScanResult, blendfile: Path, output: str, added: Sequence[str], folder: Path
+) -> NeededFile:
     """Write the job's `Origins` into the submission's `folder`, and return that file. Blocks.
 
-    `output` is the job's output folder.
+    `output` is the job's output folder. For `added`, see `added_files`.
     """
     own = (one for one in scan.files if not one.path.startswith(bytes(folder)))
     copied = {one.place: _text(one.path) for one in own if not is_inside(one.place, FOLDER)}
@@ -50,7 +53,9 @@ def origins_file(scan: ScanResult, blendfile: Path, output: str, folder: Path) -
                 folders += [
                     path for path in below if is_inside(path, project) or path in with_copies
                 ]
-    origins = Origins(paths=paths, left_out=left_out, output=with_forward_slashes(output))
+    origins = Origins(
+        paths=paths, left_out=left_out, output=with_forward_slashes(output), added=tuple(added)
+    )
     (folder / ORIGINS_PLACE).write_bytes(msgspec.json.encode(origins))
     return NeededFile.of(folder / ORIGINS_PLACE, ORIGINS_PLACE)
 

@@ -42,7 +42,7 @@ from flamenco_p2p.rules.frames.kept import with_task_for_each_frame
 from flamenco_p2p.rules.frames.raw_passes import pass_sources
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, with_overridden_engine
 from flamenco_p2p.rules.released_sentences import warning_sentence
-from flamenco_p2p.submit import job_sources, preflight, problems
+from flamenco_p2p.submit import added_files, job_sources, preflight, problems
 from flamenco_p2p.submit.blend.scan import scan_blend
 from flamenco_p2p.submit.blend.scan_messages import ScanResult
 from flamenco_p2p.submit.context import (
@@ -106,6 +106,7 @@ class SubmissionRun:
         self._job: AnyJson = {}
         self._output = self._stale_frames = ""
         self._stored: Mapping[str, Blob] = {}
+        self._added: Sequence[str] = ()
         self._keys: StoredKeys | None = None
         self._for_video: Mapping[int, PixelFormat] = {}
         self._raw_passes: Mapping[int, tuple[str, FinishedFrame]] = {}
@@ -381,6 +382,8 @@ class SubmissionRun:
             for value in job["settings"].values()
             if isinstance(value, str) and _may_be_input(value, path, self._output)
         ]
+        if self._added:
+            more += await drives.run(path, added_files.matching_paths, self._added, self._output)
         ids = awaited_ids(job) if shared is None else ()
         awaited = await self._retry(lambda: self._context.awaited_jobs(ids))
         more += awaited_settings(job["settings"], awaited, self._output)
@@ -430,11 +433,15 @@ class SubmissionRun:
     async def _upload_files(self, path: Path, job: AnyJson, tries: int = SCAN_TRIES) -> None:
         """Store the job's files, and adapt the paths in its settings."""
         self._set_state("looking")
+        if sources := self._context.sources:
+            self._added = await asyncio.to_thread(
+                added_files.added_globs, sources, self._request.blendfile
+            )
         await self._scan(path, job, None)
         context, scan = self._context, self._scan_result
         has_python = any(one.place.lower().endswith(".py") for one in scan.files)
         if scan.builds_paths or has_python or job.get("type") == SCRIPT_JOB_TYPE:
-            origins = partial(origins_file, scan, path, self._output, self._folder)
+            origins = partial(origins_file, scan, path, self._output, self._added, self._folder)
             scan.files.append(await drives.run(path, origins))
         changed = await drives.run(self._output or path, add_scene_output, scan, job["settings"])
         self._set_state("storing")

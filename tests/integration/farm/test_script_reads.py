@@ -1,5 +1,6 @@
 """Workers observe what scripts and nodes look for, and results name the artist's files."""
 
+import glob
 import json
 import os
 import subprocess
@@ -8,6 +9,9 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
+import flamenco_p2p
+from blender_addon.core.farm_client import FarmClient
+from blender_addon.core.find_node import DATA_DIR, own_node
 from tests.integration.farm.studio import NO_VIDEO, ONE_TRY, P2P, SCENE
 from tests.integration.farm.terminal import LIMIT_S, Farm
 from tests.support.forked_blender import python_with_bpy
@@ -39,6 +43,13 @@ def look(name):
     path = os.path.join(folder, "f" + kind + ending)
     with contextlib.suppress(Exception):
         exec(bytes.fromhex(looks[name]), globals() | locals())
+"""
+GROWS_LATER = """import bpy, os
+def grow(scene, *_):
+    path = bpy.path.abspath(scene["table"] % scene.frame_current)
+    bpy.data.objects["Cube"].scale = [float(open(path).read()) if os.path.exists(path) else 1] * 3
+grow.forgets_frames = True
+bpy.app.handlers.frame_change_pre.append(grow)
 """
 IMPORT = """
 tree = bpy.data.node_groups.new("scan", "GeometryNodeTree")
@@ -141,41 +152,58 @@ def causes(farm: Farm) -> list[str]:
     return report(farm, "changes")["causes"]
 
 
+def copy_and_go_on(farm: Farm, *, in_panel: bool = False) -> dict:
+    if in_panel:
+        client = FarmClient(own_node({DATA_DIR: str(farm.data_dir)}))
+        client.copy_lacking_files(farm.answer("jobs", "last")["id"])
+    else:
+        farm.run("repair", "last")
+    flamenco_p2p.Farm(data_dir=farm.data_dir).job("last").wait()
+    return farm.answer("jobs", "last")
+
+
 def middle(path: Path) -> tuple:
     with Image.open(path) as picture:
         return picture.getpixel((2, 16))
 
 
 @pytest.mark.parametrize("blender", BOTH)
-def test_each_way_to_look_for_a_file_that_was_not_copied_is_named(farm: Farm, blender) -> None:
+def test_each_way_to_look_for_a_file_that_was_not_copied_stops_the_job(farm: Farm, blender) -> None:
     project = farm.folder / "film"
     code, files = project_with_looks(project)
-    (project / "tool.py").write_text(f"{code}look(sys.argv[-2])\nopen(sys.argv[-1], 'w')")
-    file = save(blender, project / "shot.blend")
-    items = (word for name in files for word in ("--item", name))
-    done = farm.run("submit", file, "--script", str(project / "tool.py"), *items, "--wait")
-    said = remarks(farm)
-    assert len(said) == len(files), said
-    for path, remark in zip(files.values(), said, strict=True):
-        assert f"“{path}”, which the job did not copy" in remark
-        assert f"--with-folder “{path.parent}”, or “Also Copy”" in remark
-    assert "--with-folder" in done.stderr
+    code += "for name in looks: look(name)\nopen(sys.argv[-1], 'w')"
+    (project / "tool.py").write_text(code)
+    submit = ("submit", save(blender, project / "shot.blend"), "--script", str(project / "tool.py"))
+    said = " ".join(farm.run(*submit, "--item", "a", "--wait", expect=1).stderr.split())
+    assert [one for one in files.values() if glob.escape(str(one.parent)) not in said] == []
+    assert "flamenco-p2p repair" in said
     assert "Observed" not in farm.run("log", "last/1").stdout
+    assert not any(project.glob("render/**/a"))
+    assert copy_and_go_on(farm)["storage"]["files"]["files"] > len(files)
 
 
-def test_a_shot_is_not_just_up_to_date_if_its_job_lacked_a_file(farm: Farm) -> None:
-    project = farm.folder / "film"
-    code, files = project_with_looks(project)
-    name, path = next(iter(files.items()))
-    submit = ("submit", save(NEW, project / "shot.blend", script=f"{code}look({name!r})"))
-    farm.run(*submit, *NO_VIDEO, "--wait")
-    [notice] = remarks(farm)
-    said = farm.run(*submit, *NO_VIDEO, "--changed").output
-    assert "up to date" in said
-    assert notice in said
-    said = farm.run(*submit, *NO_VIDEO, "--changed", "--with-folder", str(path.parent), "--paused")
-    assert "out of date" in said.output
-    assert notice not in said.output
+def test_one_click_copies_a_lacking_file_and_keeps_the_finished_frames(farm: Farm) -> None:
+    for name in ("size_3.txt", "size_4.txt", "private.txt"):
+        put(farm.folder / "film/sizes" / name).write_text("3")
+    change = "scene['table'], scene.frame_end = '//sizes/size_%d.txt', 4"
+    submit = ("submit", save(NEW, farm.folder / "film/shot.blend", change, GROWS_LATER), *NO_VIDEO)
+
+    def frames(output: str) -> list[tuple]:
+        newest = max((farm.folder / output / "shot").iterdir())
+        return [*map(middle, sorted(newest.glob("*.png")))]
+
+    farm.run(*submit, "--output", "farm", "--wait", expect=1)
+    stopped = farm.answer("jobs", "last")
+    assert "size_*.txt”" in farm.run("errors", "last").stdout
+    went_on = copy_and_go_on(farm, in_panel=True)
+    assert went_on["kept"]["frames"] == "1,2"
+    assert went_on["storage"]["files"]["files"] == stopped["storage"]["files"]["files"] + 2
+    assert not farm.answer("jobs", stopped["id"])["summary"].get("needs_attention")
+    farm.run(*submit, "--wait", "--output", "in place", "--way", "shared")
+    farm.run(*submit, "--wait", "--output", "later")
+    small, _, large, _ = frames("in place")
+    assert small != large
+    assert frames("farm") == frames("later") == frames("in place")
 
 
 @pytest.mark.parametrize("blender", BOTH)
@@ -256,9 +284,8 @@ bpy.app.driver_namespace["size"] = size
     change = "scene['table'] = '//../above/sizes.txt'\n"
     change += "bpy.data.objects['Cube'].driver_add('scale', 0).driver.expression = 'size(frame)'"
     file = save(NEW, farm.folder / "film/shot.blend", change, code)
-    farm.run("submit", file, "--wait", *options)
-    (said,) = remarks(farm)  # outside the project, no names are listed
-    assert f"“{farm.folder}/above/sizes.txt”, which the job may not have copied" in said
+    said = " ".join(farm.run("submit", file, "--wait", *options, expect=1).stderr.split())
+    assert f"“{farm.folder}/above/sizes.txt”, which the job did not copy" in said
 
 
 @pytest.mark.parametrize("line", ["open(path)", "bpy.data.images.load(path)"])
@@ -269,7 +296,7 @@ def test_a_script_that_fails_for_a_file_that_was_not_copied_gets_the_remedy(farm
     (farm.folder / "tool.py").write_text(code)
     farm.run(*ONE_TRY)
     done = farm.run("submit", file, "--script", "tool.py", "--item", "a", "--wait", expect=1)
-    assert f"--with-folder “{wood.parent}”" in done.stderr
+    assert f"copies “{wood}”" in " ".join(done.stderr.split())
     assert "tool.py, line 3" in done.stderr
 
 
@@ -315,10 +342,10 @@ def test_a_file_that_nodes_do_not_find_is_named(farm: Farm, kind: str, exists: b
     mesh.rename(mesh if exists else mesh.with_stem("b"))
     (farm.folder / "film/list.txt").write_text(f"//scans/{mesh.name}")
     file = save(NEW, farm.folder / "film/shot.blend", IMPORT.format(kind=kind, path=FROM_A_LIST))
-    farm.run("submit", file, "--wait", *NO_VIDEO)
-    (said,) = remarks(farm)
+    said = farm.run("submit", file, "--wait", *NO_VIDEO, expect=int(exists)).output
     assert f"scans/{mesh.name}" in said
-    assert ("--with-folder" in said) == exists
+    if exists:
+        assert copy_and_go_on(farm)["status"] == "completed"
 
 
 @pytest.mark.parametrize("blender", BOTH)

@@ -291,6 +291,30 @@ def test_one_failed_frame_is_repaired_while_its_job_goes_on(node: NodeInAThread)
     assert "Render on CPUs" in in_terminal(node.url, "repair", job)
 
 
+def test_a_job_that_lacks_a_file_stops_and_offers_to_copy_it(
+    page: Page, node: NodeInAThread, intercept
+) -> None:
+    farm, asked = Farm(node.url), []
+    job = render(farm, "Kitchen")
+    anna = farm.worker("anna", "blender", "misc", "ffmpeg")
+    anna.does()
+    values = {"path": "/film/wind_2.csv", "files": "/film/wind_*.csv"}
+    error = {"code": "not-copied", "values": values}
+    anna.report(anna.gets()["uuid"], taskStatus="failed", activity="Failed", error=error).says(204)
+    assert farm.job(job)["status"] == "failed"
+
+    def submit_again(request):
+        asked.append(request.url.partition("?")[2])
+        request.answer({"job_ids": []})
+
+    intercept(page, "*/render-again*", submit_again)
+    page.goto(f"{node.url}/jobs/{job}")
+    expect(page.get_by_text("copies “/film/wind_*.csv” from the machine").first).to_be_visible()
+    page.get_by_role("button", name="Copy and go on").click()
+    expect(page.get_by_text("Copy and go on: only what is missing")).to_be_visible()
+    assert asked == ["copy_files=true"]
+
+
 def test_the_message_of_a_failure_goes_when_the_job_is_tried_again(
     page: Page, node: NodeInAThread
 ) -> None:

@@ -56,9 +56,10 @@ def test_the_details_of_an_error_are_values():
 
 
 ERRORS = [code for name, code in vars(errors).items() if name.isupper() and code in WORDS]
+UNKNOWN_TO_OLDER = (errors.MEMORY_USE, errors.NOT_COPIED, errors.ABSOLUTE_PATH)
 # Others only classify what another program has said, or choose a remedy.
 OF_WORKERS = [
-    *(code for code in ERRORS if WORDS[code].details and code != errors.MEMORY_USE),
+    *(code for code in ERRORS if WORDS[code].details and code not in UNKNOWN_TO_OLDER),
     errors.NO_CAMERA, errors.NO_DENOISER,
 ]  # fmt: skip
 

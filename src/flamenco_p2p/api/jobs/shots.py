@@ -7,7 +7,7 @@ files. The page has no token, so it can only repeat a submission of this machine
 import asyncio
 import os
 from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Final
 
@@ -15,24 +15,27 @@ import msgspec
 from aiohttp import web
 from msgspec import structs
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.api import access
 from flamenco_p2p.api.request_context import Farm, requested_wait_s
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.common.errors import NotAllowed, Refused, Unknown
+from flamenco_p2p.common.errors import Conflict, FarmError, NotAllowed, Refused, Unknown
 from flamenco_p2p.common.jobs.new_job import DEFAULT_JOB_TYPE
 from flamenco_p2p.common.notices.folders import VIDEO_IS_MISSING
 from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.ids import JobId, RequestId, format_id, parse_id
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.rules.errors import wanted_files
 from flamenco_p2p.rules.files.folder_contents import named_frames
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.store.reads.lists import Lists
 from flamenco_p2p.submit import changed_frames
+from flamenco_p2p.submit.added_files import add_globs
 from flamenco_p2p.submit.job_sources import FOLDER, JobSource, JobSources
 from flamenco_p2p.submit.out_of_date import MISSING, REPLACED, Comparison
 from flamenco_p2p.submit.shot_submissions import ShotsOrder
+from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire import shots as wire
 from flamenco_p2p.wire.submissions import ChangedFrames, SubmissionWanted
 
@@ -113,8 +116,8 @@ async def render_job_again(
         if source is None:
             raise Unknown(
                 "This machine does not know the files of this job.",
-                remedy="Submit them from Blender's panel “Render Farm”, or with `flamenco-p2p "
-                "submit`.",
+                remedy="Do this on the machine that submitted the job. Or submit them from "
+                "Blender's panel “Render Farm”, or with `flamenco-p2p submit`.",
             )
         changed = join_names(await comparison.changed_overrides(source), 3)
         wanted = structs.replace(
@@ -122,6 +125,8 @@ async def render_job_again(
             only_frames=request.query.get("only_frames", ""),
             changed_frames=request.query.get("changed_frames") == "true",
         )
+        if copies_files := request.query.get("copy_files") == "true":
+            wanted = await _with_lacking_files(farm, job_id, comparison, source, wanted)
         order = ShotsOrder(
             id=format_id(key), data_dir=os.fsencode(_data_dir(farm)),
             wanted=wanted, only=[source.recipe.labels],
@@ -134,9 +139,37 @@ async def render_job_again(
         raise Refused(failure.message, remedy=failure.remedy)
     if not run.view.job_ids and run.view.warning:  # No frame has changed, so no job was made.
         raise Refused(run.view.warning)
+    if copies_files:
+        async with FarmClient(farm.url()) as client:
+            with suppress(FarmError):  # The new job exists, which is what counts.
+                await client.call(routes.DISMISS_FAILURE, format_id(job_id))
     dropped = changed and f"Later changes of its overrides are not repeated: {changed}."
     warnings = (run.view.warning, dropped, await _left_out_frames(farm, job_id, run.view.job_ids))
     return structs.replace(run.view, warning=" ".join(filter(None, warnings)))
+
+
+async def _with_lacking_files(
+    farm: Farm, job_id: JobId, comparison: Comparison, source: JobSource, wanted: wire.ShotsWanted
+) -> wire.ShotsWanted:
+    """Add the files that a job's view offers to copy; return the request that goes on with it."""
+    job, errors = await farm.manager.repairs.errors(job_id)
+    globs = [glob for one in errors if one.repair for glob in wanted_files(one.group.example.error)]
+    if not globs:
+        raise Conflict("The job lacks no file.", remedy="Look at the job again.")
+    try:
+        await asyncio.to_thread(
+            add_globs, comparison.sources.folder, source.wanted.blendfile, globs
+        )
+    except OSError as error:
+        raise Refused(f"The list of files cannot be saved: {file_error_text(error)}.") from error
+    if job.frames.in_test:
+        settings = wanted.job["settings"] | {"test_first": True}
+        return structs.replace(wanted, job=wanted.job | {"settings": settings})
+    if source.job["type"] != DEFAULT_JOB_TYPE or await comparison.of_job(source):
+        return wanted
+    finished = {one.frame for one in (await comparison.finished_frames(source.job_id)).frames}
+    left = source.frames - finished if finished else ()
+    return structs.replace(wanted, only_frames=format_frames(left))
 
 
 async def _left_out_frames(farm: Farm, old: JobId, new: Sequence[str]) -> str:

@@ -44,6 +44,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Conflict, FarmError, Refused
 from flamenco_p2p.common.text import is_or_has, join_names, list_some
 from flamenco_p2p.farm.ids import short_id
+from flamenco_p2p.farm.job_reports import RepairKind
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.farm.workers import MachineState
@@ -236,6 +237,10 @@ def repair(*, job: Job) -> None:
             f"The farm cannot repair {label(job)} by itself.",
             remedy=f"See what went wrong: flamenco-p2p errors {short_id(job.id)}",
         )
+    if offered.kind is RepairKind.COPY:
+        made = call(routes.RENDER_JOB_AGAIN, job.id, query={"copy_files": "true"})
+        print_line(f"{label(job)} goes on with the copied files as {short_id(made.job_ids[0])}.")
+        return
     call_farm(FarmClient.repair_job, job.id, offered.kind)
     print_line(f"{label(job)}: {offered.label}.")
 

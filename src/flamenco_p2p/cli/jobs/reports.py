@@ -150,10 +150,11 @@ def errors(*, name: str) -> None:
         print_line(text or "No message.")
         parts = f", in {error.tasks:,} parts of the job" if error.tasks > 1 else ""
         print_line(f"  {times} on {workers}{parts}; last {ago(error.last)}")
-        if (repair := error.repair) and repair == offered_repair(job, answer.errors):
-            print_line(f"  {repair.label}: flamenco-p2p repair {short_id(job.id)}")
-        elif error.remedy:
+        repair = error.repair if error.repair == offered_repair(job, answer.errors) else None
+        if error.remedy and not (repair and repair.replaces_remedy):
             print_line(f"  {error.remedy}")
+        if repair:
+            print_line(f"  {repair.label}: flamenco-p2p repair {short_id(job.id)}")
         print_line(f"  flamenco-p2p attempts {error.example.task_id}")
 
 

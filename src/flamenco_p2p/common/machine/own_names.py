@@ -45,6 +45,7 @@ class _Row(NamedTuple):
 _JOB_SOURCES: Final = (
     _Row("job-sources", rf"{_ID}[.0-9a-f]+\.json{_PART}"),
     _Row("job-sources/fingerprints", rf"{_SHA}[-.0-9a-f]*|{_ID}\.{_ID}{_PART}"),
+    _Row("job-sources/added", rf"{_SHORT}\.json{_PART}"),
     _Row("job-sources/keys", rf"{_ID}\.json{_PART}"),
 )
 _START_SCRIPTS: Final = _Row(

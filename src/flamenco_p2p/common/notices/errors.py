@@ -17,6 +17,7 @@ _BUILD = "rendering#what-blender-was-built-without"
 _CARDS = "blender#will-it-use-my-graphics-card"
 _DISK = "files#my-disk-is-full"
 _ADDONS = "paths#add-ons"
+_COPIED = "files#what-is-copied-with-a-job"
 _MISSING = "blender#missing-textures-and-other-warnings"
 
 _IN_BLENDER = "In Blender, %s, save the file, and submit the job again."
@@ -41,6 +42,15 @@ OVERRIDE_FAILS = row("override-fails", "An override does not hold", "",
     _FAILS)
 OVERRIDE_REMOVED = row("override-removed", "An override was removed", "",
     "Set it again, or submit the job again without it.", _FAILS)
+
+# `files`: see `rules/errors.wanted_files`.
+NOT_COPIED = row("not-copied", "The job did not copy a file",
+    "Scripts or nodes look for “{path}”, which the job did not copy.",
+    "“Copy and go on” copies {wanted} from the machine that submitted the job, also for later jobs "
+    "of this file.", _COPIED)
+ABSOLUTE_PATH = row("absolute-path", "A script reads an absolute path",
+    "A script looks for “{path}” by its absolute path, which this machine does not have.",
+    "Make the path relative to the .blend, as with bpy.path.abspath('//data.csv').", _COPIED)
 
 # An add-on that the job has brought along cannot be enabled. `SCRIPT` applies besides.
 ADDON_WINDOW = row("addon-window", "An add-on needs Blender's window", "",

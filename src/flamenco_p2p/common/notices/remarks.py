@@ -14,7 +14,6 @@ _RESULTS = "files#how-results-arrive"
 _VIDEOS = "rendering#videos"
 
 _MAY_LACK = " Something may be missing in the frames."
-_ALSO_COPY = "with --with-folder “{folder}”, or “Also Copy” in the options of Blender's panel."
 
 # fmt: off
 INCOMPLETE = row("incomplete", "Something may be missing in the frames", "{what}" + _MAY_LACK,
@@ -78,15 +77,9 @@ NO_DEVICE_TYPE = row("no-device-type", "Blender lacks the job type's device",
 COLOURS = row("colours", "Colours may differ",
     "Colours may differ, as Blender cannot use their configuration: {why}", section=_REPORTS)
 
-NOT_COPIED = row("not-copied", "The job did not copy a file",
-    "Scripts or nodes look for “{path}”, which the job did not copy. Submit it again " + _ALSO_COPY,
-    section=_COPIED)
-MAYBE_NOT_COPIED = row("maybe-not-copied", "The job may not have copied a file",
-    "A script looks for “{path}”, which the job may not have copied. If frames need it, submit the "
-    "job again " + _ALSO_COPY, section=_COPIED)
 ABSOLUTE_READ = row("absolute-read", "A script reads an absolute path",
-    "A script reads “{path}” by its absolute path, where other machines may have another file, or "
-    "none. Make the path relative to the .blend, as with bpy.path.abspath('//data.csv').",
+    "A script reads “{path}” by its absolute path, where other machines may have another file. "
+    "Make the path relative to the .blend, as with bpy.path.abspath('//data.csv').",
     section=_COPIED)
 LOCAL_PATHS = row("local-paths", "Results refer to files on another machine",
     "Results ({kinds}) refer to files on the machine that has saved them. Let the script pack or "

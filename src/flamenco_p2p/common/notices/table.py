@@ -19,7 +19,12 @@ class Words(NamedTuple):
 
 
 WORDS: Final[dict[str, Words]] = {}
-DEFAULTS: Final[dict[str, object]] = {"machines": "that machine", "check": "", "overlooked": ""}
+DEFAULTS: Final[dict[str, object]] = {
+    "machines": "that machine",
+    "check": "",
+    "overlooked": "",
+    "wanted": "the files",
+}
 
 
 def row(code: str, line: str, details: str = "", remedy: str = "", section: str = "") -> str:

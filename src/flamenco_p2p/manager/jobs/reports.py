@@ -438,6 +438,11 @@ class Repairs(ManagerPart):
 
     async def carry_out(self, job_id: JobId, kind: reports.RepairKind, request: RequestId) -> None:
         """Carry out a repair. Raises `Unknown`, and `Conflict` if the job does not offer it."""
+        if kind is reports.RepairKind.COPY:
+            raise Conflict(
+                "Only the machine that submitted the job can copy its files.",
+                remedy="There, render the job again with `copy_files`.",
+            )
         job, errors = await self.errors(job_id)
         [(_, summary)] = self._live_state.with_summaries([job])
         offered = [summary.repair, *(error.repair for error in errors)]

@@ -71,16 +71,19 @@ class Failures(ManagerPart):
                 done_by_others=await self._done_by_others(worker, task),
             )
             verdict = policy.judge_failure(facts, self._settings.now.thresholds)
-            workers = await self._fault_of_scene(job, task, now, facts)
-            why = "" if workers is None else scene_activity(workers, activity)
+            why, cause = "", Cause.OTHER
+            if policy.stops_job(error):
+                why, cause = activity, Cause.FAILED_TASK
+            elif (workers := await self._fault_of_scene(job, task, now, facts)) is not None:
+                why, cause = scene_activity(workers, activity), Cause.SCENE
+                error = error.with_values(workers=workers)
             await self._proposer.propose(
                 FailTask(
                     job=key.job, task=key.no, worker=worker, attempt=attempt,
                     task_type=task.type, hard=verdict.hard, block=verdict.block,
                     epoch=job.epoch + 1, retry=await self._to_retry(worker, task, verdict),
-                    fail_job=why, activity=activity, timed_out=timed_out,
-                    cause=Cause.SCENE if why else Cause.OTHER,
-                    notice=error if workers is None else error.with_values(workers=workers),
+                    fail_job=why, activity=activity, timed_out=timed_out, cause=cause,
+                    notice=error,
                 ),
                 request=request,
             )  # fmt: skip
@@ -88,7 +91,7 @@ class Failures(ManagerPart):
         stamp = clock.local_now().isoformat(timespec="seconds")
         # A worker logs its own failures, so only a timeout is added to the log.
         reason = f"{stamp} {activity}\n" if timed_out else ""
-        await self._logs.append(key, reason + _verdict_note(verdict, why, task, stamp))
+        await self._logs.append(key, reason + _verdict_note(verdict, cause, task, stamp))
 
     async def _done_by_others(self, worker: WorkerId, task: Task) -> int:
         """Count the tasks of this job and type that a worker has failed and others have completed.
@@ -277,11 +280,11 @@ def can_store(need: DeviceNeed, level: int) -> bool:
     return level >= (FAIR_FAILURES if need.features or need.unfit else DEVICE_NEEDS)
 
 
-def _verdict_note(
-    verdict: policy.FailureVerdict, fault_of_scene: str, task: Task, stamp: str
-) -> str:
-    if fault_of_scene:
+def _verdict_note(verdict: policy.FailureVerdict, cause: Cause, task: Task, stamp: str) -> str:
+    if cause is Cause.SCENE:
         note = "all tasks fail alike, so the job has failed"
+    elif cause is Cause.FAILED_TASK:
+        note = "the job stops"
     elif verdict.hard:
         note = "the task has failed and is not tried again; the job goes on"
     else:

@@ -26,11 +26,13 @@ class Origins(Struct, frozen=True, kw_only=True, dict=True):
     `paths` maps paths in the checkout to the artist's paths, for all folders and for renamed files.
     `left_out` maps each of the artist's folders that was listed to its entries that were not
     copied. `output` is the folder to which results are delivered, or "" if that is unknown.
+    `added` has the globs of the files that the artist has had copied for scripts.
     """
 
     paths: dict[str, str]
     left_out: dict[str, list[str]]
     output: str = ""
+    added: tuple[str, ...] = ()
 
     @cached_property
     def places(self) -> dict[str, str]:
@@ -55,6 +57,9 @@ class Origins(Struct, frozen=True, kw_only=True, dict=True):
 
         Without a `pattern`, only `path` is looked up. With one, `path` is the folder to search.
         """
+        own = f"{_escaped(path)}/{pattern}" if pattern else path
+        if any(own == one or fnmatchcase(own, one) for one in self.added):
+            return []  # The job has all that was there.
         if not pattern and path.lower() in self._left_out:
             return [path]
         if pattern and path in self.left_out:
@@ -62,12 +67,33 @@ class Origins(Struct, frozen=True, kw_only=True, dict=True):
             return [
                 one
                 for one in below
-                if _matches(one[len(path) + 1 :], pattern) and not _NO_DATA.search(one, len(path))
-                if not is_inside(self.output, one)
+                if _matches(one[len(path) + 1 :], pattern) and may_be_data(one, path, self.output)
             ]
         while (folder := posixpath.dirname(path)) not in self.left_out and folder != path:
             path = folder
         return [] if folder in self.left_out and path.lower() not in self._left_out else None
+
+    def glob_for(self, path: str, pattern: str = "") -> str:
+        """Return what to copy for a lacking file, so that the job need not stop for each frame.
+
+        That is the file with its numbered siblings, or all of its type if its folder has lacked a
+        file before.
+        """
+        if pattern:
+            return f"{_escaped(path)}/{pattern}"
+        folder, name = posixpath.split(_escaped(path))
+        stem, ending = posixpath.splitext(name)
+        is_again = ending and folder in map(posixpath.dirname, self.added)
+        return f"{folder}/{'*' if is_again else re.sub('[0-9]+', '*', stem)}{ending}"
+
+
+def may_be_data(path: str, folder: str, output: str) -> bool:
+    """Return whether a path that a search finds below a folder may matter to a script."""
+    return not (_NO_DATA.search(path, len(folder)) or is_inside(output, path))
+
+
+def _escaped(path: str) -> str:
+    return re.sub(r"[*?[]", r"[\g<0>]", path)
 
 
 def _matches(path: str, pattern: str) -> bool:

@@ -218,7 +218,7 @@ def _failures(facts: JobFacts) -> Iterator[JobNotice]:
         return shown(
             error, Topic.FAILURE, Severity.ERROR, *(_repairs(repair) or _retry(facts)),
             line=end_sentence(line) or details, details=details,
-            remedy="" if repair else remedy,
+            remedy="" if repair and repair.replaces_remedy else remedy,
         )  # fmt: skip
 
     if is_stopped:

@@ -1,4 +1,4 @@
-"""Decide how a job can go on after a failure, without another file.
+"""Decide how a job can go on after a failure, without an edit of its scene.
 
 A repair is a change of the job that one click makes. A failed job may have a repair for its error.
 A waiting job has a repair if no machine can render it as it is, but an online machine could after
@@ -24,6 +24,7 @@ _LABELS: Final = {
     RepairKind.AGAIN: "Look for the file again",
     RepairKind.BLENDER: "Render the rest with another Blender",
     RepairKind.CAMERA: "Use the camera “{camera}”",
+    RepairKind.COPY: "Copy and go on",
     RepairKind.CPU: "Render on CPUs",
     RepairKind.DENOISER: "Render without denoising",
     RepairKind.MEMORY: "Render with smaller textures",
@@ -36,6 +37,7 @@ _CYCLES_WANTED_CARD: Final = (
 """With these errors, a worker has seen that Cycles was set to a graphics card."""
 # For each repair, this lists the errors that it may fix. The best repair comes first.
 _ERRORS: Final = {
+    RepairKind.COPY: (errors.NOT_COPIED,),
     RepairKind.CAMERA: (errors.NO_CAMERA,),
     RepairKind.DENOISER: (errors.NO_DENOISER,),
     RepairKind.OTHER_DENOISER: (errors.NO_OPTIX,),
@@ -92,7 +94,7 @@ def repair_of_failure(error: Notice, job: Job) -> Repair | None:
     """Return the best repair for a job's error that would still change something, or None."""
     for kind in repair_kinds(error):
         overrides = overrides_of(kind, job)
-        needs_overrides = kind not in (RepairKind.AGAIN, RepairKind.CPU)
+        needs_overrides = kind not in (RepairKind.AGAIN, RepairKind.COPY, RepairKind.CPU)
         if needs_overrides and overrides.items() <= job.spec.overrides.items():
             continue
         if kind is RepairKind.CPU and not _would_leave_cards(error, job):

@@ -17,7 +17,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.notices import Notice, errors
 from flamenco_p2p.common.text import end_sentence
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.rules.errors import concerns_whole_scene, needs_new_file, signature
@@ -79,11 +79,18 @@ def judge_failure(facts: FailureFacts, thresholds: FailureThresholds) -> Failure
         limit = min(limit, _TRIES_WITH_THE_SAME_FILE)
     # The task fails for good once `limit` different workers have failed it. Repeated tries by the
     # same workers only count when no worker is left that has not tried.
-    has_failed = len({one.worker for one in counted}) >= limit or (
-        facts.untried == 0 and (len(counted) >= limit or not facts.may_repeat)
+    has_failed = (
+        stops_job(facts.tries[-1].error)
+        or len({one.worker for one in counted}) >= limit
+        or (facts.untried == 0 and (len(counted) >= limit or not facts.may_repeat))
     )
     tries_left = 0 if has_failed else max(1, limit - len(counted))
     return FailureVerdict(hard=has_failed, block=block, tries_left=tries_left)
+
+
+def stops_job(error: Notice) -> bool:
+    """Return whether an error needs no confirmation, and only the artist can let the job go on."""
+    return error.code == errors.NOT_COPIED
 
 
 def is_fault_of_scene(tries: tuple[FailedTry, ...], others: int, task_count: int) -> bool:

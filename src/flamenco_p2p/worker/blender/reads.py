@@ -7,15 +7,15 @@ import glob
 import json
 import os
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from pathlib import Path, PurePath
 from posixpath import split
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec import structs
 
-from flamenco_p2p.common.notices import Notice, remarks
+from flamenco_p2p.common.notices import Notice, errors, remarks
 from flamenco_p2p.common.protocol.lines import OBSERVED, Observed
 from flamenco_p2p.farm.completion import Read
 from flamenco_p2p.farm.files import TaskFolders
@@ -26,6 +26,11 @@ MAX_READS: Final = 20
 
 _IN_AN_ERROR: Final = re.compile(r"""['"]((?:/|[A-Za-z]:)[^'"]+)['"]|open file:? ([^'"].+)""")
 _WITHOUT_FOLDER: Final = re.compile(r"PLY Importer: (.+): Invalid PLY header")
+
+
+class Findings(NamedTuple):
+    error: Notice | None  # With one, the results differ from those on the artist's machine.
+    remarks: Sequence[Notice] = ()
 
 
 class ObservedReads:
@@ -96,40 +101,34 @@ class ObservedReads:
             reads.append(structs.replace(read, path=shown, size=size))
         return _condensed(reads)
 
-    def remarks(self, folders: TaskFolders, origins: Origins) -> list[Notice]:
-        """Return remarks on read files that the job lacks, or that were read by absolute path.
-
-        Blocks.
-        """
-        left_out, unknown, absolute = list[str](), list[str](), list[str]()
+    def findings(self, folders: TaskFolders, origins: Origins) -> Findings:
+        """Return which read files the job lacks, or has read by their absolute path. Blocks."""
+        lacking, absolute = dict[str, str](), dict[str, bool]()
         for path, pattern in (*self.found, *sorted(self._in_errors)):
             path = os.path.normpath(f"{self._folder}/{path[2:]}" if path[:2] == "//" else path)
-            is_observed, own = (path, pattern) in self.found, PurePath(path).as_posix()
+            read, own = self.found.get((path, pattern)), PurePath(path).as_posix()
             if _is_copy(path, folders):
                 place = PurePath(os.path.relpath(path, folders.checkout)).as_posix()
                 found = origins.not_copied(own := origins.artists_path(place), pattern)
+                if found is None:  # Only the artist's machine can tell whether it has the file.
+                    found = [f"{own}/{pattern}".rstrip("/")] if read else []
                 # A path that exists here is not missing, even if it was not copied: it may be a
                 # folder of copied files, or a result of a script or of a job that this one awaited.
-                left_out += [
-                    one for one in found or () if not Path(path + one[len(own) :]).exists()
-                ]
-                unknown += [f"{own}/{pattern}".rstrip("/")] if found is None and is_observed else ()
-            elif is_observed and not _is_in_node_folder(path, folders):
+                if gone := [one for one in found if not Path(path + one[len(own) :]).exists()]:
+                    lacking.setdefault(origins.glob_for(own, pattern), gone[0])
+            elif read and not _is_in_node_folder(path, folders):
                 folder, name = (own, "") if pattern else split(own)
                 place = origins.places.get(folder, "\0")
                 if origins.not_copied(own, pattern) or Path(folders.checkout, place, name).exists():
-                    absolute.append(own)
-        kinds = {
-            remarks.NOT_COPIED: left_out, remarks.MAYBE_NOT_COPIED: unknown,
-            remarks.ABSOLUTE_READ: absolute,
-        }  # fmt: skip
-        # Only the first path is named, so all tasks give the same remark, whatever else was read.
-        noticed = [
-            Notice(code, {"path": paths[0], "folder": re.split(r"/[^/]*[*?]|/[^/]*$", paths[0])[0]})
-            for code, paths in kinds.items()
-            if paths
-        ]
-        return noticed if left_out else noticed + self.of_nodes
+                    absolute[own] = Path(path).exists()
+        # Only the first path is named, so all tasks say the same, whatever else was read.
+        if lacking:
+            first, files = next(iter(lacking.values())), "\n".join([*lacking][:MAX_READS])
+            return Findings(Notice(errors.NOT_COPIED, {"path": first, "files": files}))
+        if missing := [path for path, exists in absolute.items() if not exists]:
+            return Findings(Notice(errors.ABSOLUTE_PATH, {"path": missing[0]}))
+        named = [Notice(remarks.ABSOLUTE_READ, {"path": path}) for path in [*absolute][:1]]
+        return Findings(None, [*named, *self.of_nodes])
 
 
 def _is_copy(path: str, folders: TaskFolders) -> bool:

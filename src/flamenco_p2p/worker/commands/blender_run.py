@@ -44,6 +44,7 @@ from flamenco_p2p.worker.blender.asked_frames import AskedFrames
 from flamenco_p2p.worker.blender.frame_sources import FrameSources
 from flamenco_p2p.worker.blender.kept_check import differs_from_earlier
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput, Effect
+from flamenco_p2p.worker.blender.reads import Findings
 from flamenco_p2p.worker.blender.resident_blender import Setup
 from flamenco_p2p.worker.blender.result_paths import ResultPaths
 from flamenco_p2p.worker.blender.shortcuts import with_allowed_shortcuts
@@ -215,7 +216,7 @@ class BlenderRun:
                 await resident.close()  # A retry must not use the Blender that has failed.
                 if status == NO_REQUESTS_STATUS:
                     raise CannotStayOpen.like(error) from error
-                if was_started and not error.has(*output_parser.LACKS_SOMETHING):
+                if was_started and not error.has(*output_parser.LACKS_SOMETHING, errors.NOT_COPIED):
                     raise OpenBlenderFailed.like(error) from error
                 raise
         context.keys, context.opened = self._sources.take_keys(), self._sources.opened()
@@ -237,8 +238,8 @@ class BlenderRun:
             raise CommandFailed(*why)
         if self._context.frame_finished is not None:
             await self._name_artists_file()
-            await self._check_kept_frames()
             await self._report_reads(paths)
+            await self._check_kept_frames()
             self._context.keys = self._sources.take_keys()
             self._context.raw_passes = self._sources.take_raw_passes()
             self._context.frame_finished(paths)
@@ -267,7 +268,13 @@ class BlenderRun:
         try:
             yield
         except Failed as error:
-            if isinstance(error, _SavedUnasked):  # Unrequested frames must not be delivered.
+            self._reads.add_errors(*error.parts)
+            lacking, remarked = await self._findings()
+            if lacking and lacking not in error.parts:
+                error.parts.insert(0, lacking)
+            error.parts[:0] = remarked
+            # Unrequested frames must not be delivered, and a retry must not skip wrong ones.
+            if lacking or isinstance(error, _SavedUnasked):
                 await drives.wait(self._blendfile, self._delete_results_besides, results)
             output = self._output
             frames, _ = await drives.wait(self._blendfile, self._present_files)
@@ -277,8 +284,6 @@ class BlenderRun:
                 self._blendfile, frame_files.move_doubtful_frames_aside, doubtful
             ):
                 await self._context.log(line)
-            self._reads.add_errors(*error.parts)
-            error.parts[:0] = await self._remarks_on_reads()
             raise
 
     def _present_files(self) -> tuple[set[str], set[str]]:
@@ -585,8 +590,8 @@ class BlenderRun:
             raise CommandFailed(problem)
         await self._report_arrivals()
         await self._name_artists_file()
-        await self._check_kept_frames()
         await self._report_reads()
+        await self._check_kept_frames()
 
     async def _check_kept_frames(self) -> None:
         """Compare the saved frames with the shot's earlier version, if the job includes its frames.
@@ -614,7 +619,10 @@ class BlenderRun:
         if self._reads.found:  # Most scenes read no files, which saves a call in a thread.
             folders = self._context.folders
             self._context.reads = await drives.wait(self._blendfile, self._reads.for_farm, folders)
-        found = await self._remarks_on_reads()
+        lacking, remarked = await self._findings()
+        if lacking:
+            raise CommandFailed(lacking)
+        found = [*remarked]
         if self._result_paths is not None:
             found += await asyncio.to_thread(
                 self._result_paths.rewrite_new, self._reads.delivered, of_frame
@@ -622,10 +630,10 @@ class BlenderRun:
         for remark in found:
             await self._context.remark(remark)
 
-    async def _remarks_on_reads(self) -> list[Notice]:
+    async def _findings(self) -> Findings:
         if (folders := self._context.folders) is None or self._origins is None:
-            return [*self._reads.of_nodes]
-        return await asyncio.to_thread(self._reads.remarks, folders, self._origins)
+            return Findings(None, self._reads.of_nodes)
+        return await asyncio.to_thread(self._reads.findings, folders, self._origins)
 
     async def _name_artists_file(self) -> None:
         opened, shown, folders = self._blendfile, self._shown_file, self._context.folders

@@ -5,9 +5,12 @@ import os
 from pathlib import Path
 
 import pytest
+from msgspec import structs
 
+from flamenco_p2p.common.notices import errors
 from flamenco_p2p.common.protocol.lines import OBSERVED
 from flamenco_p2p.farm.files import TaskFolders
+from flamenco_p2p.rules.errors import wanted_files
 from flamenco_p2p.rules.files.origins import Origins
 from flamenco_p2p.submit.blend.searches import changed_reads
 from flamenco_p2p.worker.blender.reads import MAX_READS, ObservedReads
@@ -47,9 +50,31 @@ def observed(folder: Path, *looks: tuple[str, str]) -> ObservedReads:
     ],
 )
 def test_only_files_that_the_artist_has_are_named(folders, look, named) -> None:
-    said = observed(Path(folders.checkout, "D/film"), look).remarks(folders, ORIGINS)
-    assert [one.values["path"] for one in said] == named
-    assert all(one.values["folder"] == "D:/film" for one in said)
+    error, _ = observed(Path(folders.checkout, "D/film"), look).findings(folders, ORIGINS)
+    assert ([error.values["path"]] if error else []) == named
+
+
+@pytest.mark.parametrize(
+    ("name", "added", "wanted"),
+    [
+        ("a[b].mp4", (), ["D:/data/a[[]b].mp4"]),
+        ("wind_0012.csv", (), ["D:/data/wind_*.csv"]),
+        ("wind_0012.csv", ("D:/data/wind_*.csv",), []),
+        ("rain.csv", ("D:/data/wind_*.csv",), ["D:/data/*.csv"]),
+    ],
+)
+def test_each_stop_asks_for_more_files_of_a_folder(folders, name, added, wanted) -> None:
+    reads = observed(Path(folders.checkout, "D/data"), (name, ""))
+    error, _ = reads.findings(folders, structs.replace(ORIGINS, added=added))
+    assert (wanted_files(error) if error else []) == wanted
+
+
+def test_a_file_of_the_project_that_is_not_at_its_absolute_path_is_an_error(tmp_path: Path) -> None:
+    project = tmp_path / "elsewhere" / "film"
+    origins = Origins(paths={}, left_out={project.as_posix(): ["sizes.csv"]})
+    apart = TaskFolders(checkout=f"{tmp_path}/node/in/a/files", outputs=f"{tmp_path}/node/out/a")
+    error, _ = observed(project, ("sizes.csv", "")).findings(apart, origins)
+    assert error.code == errors.ABSOLUTE_PATH
 
 
 @pytest.mark.parametrize("name", ["scans/{}.obj", "{}/a.obj", "a{}b/c/../d/e.txt", "../{}.csv"])

@@ -4,7 +4,7 @@
 import { runAction, showToast } from '../farm/actions.js';
 import { cachedGet, get, refetch, request } from '../farm/api.js';
 import { farm } from '../farm/farm.js';
-import { isOnNodesMachine } from '../browser/route.js';
+import { isOnNodesMachine, navigate, route } from '../browser/route.js';
 import { lossToConfirm, runningWork, statusOf } from '../machines/machines.js';
 import { refetchJob } from './job-search.js';
 import { jobsIn } from './sets.js';
@@ -149,9 +149,15 @@ export function actionsFor([set, ...others]) {
 /** The action that tries again what has failed in a job. */
 export const RETRY = ACTION.retry;
 
+/** Submit a job again with the files that it has lacked, and follow it to its new version. @param {Job} job */
+async function copyAndGoOn({ id }) {
+  const { job_ids: [created] } = await request('POST', `/api/p2p/v1/jobs/${id}/render-again?copy_files=true`);
+  if (created && route.id === id) navigate(`/jobs/${created}`);
+}
+
 /** Remove the cause of a failure, and render what is missing. @param {Job[]} all @param {string} kind @param {string} label */
 export const repairJobs = (all, kind, label) =>
-  runAction(all, (job) => request('POST', `/api/p2p/v1/jobs/${job.id}/repair`, { kind }),
+  runAction(all, (job) => (kind === 'copy' ? copyAndGoOn(job) : request('POST', `/api/p2p/v1/jobs/${job.id}/repair`, { kind })),
     (count, [job]) => `${label}: only what is missing in ${count === 1 ? `“${titleOf(job)}”` : counted(count, 'job')}.`);
 
 /** @param {Job} job or set */
