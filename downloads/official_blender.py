@@ -7,6 +7,7 @@ import sys
 import urllib.request
 from dataclasses import dataclass
 from pathlib import Path
+from urllib.error import HTTPError
 
 from downloads import debian
 from downloads.release_files import digest
@@ -66,6 +67,8 @@ def _download_verified(address: str, archive: Path) -> None:
             if isinstance(error, urllib.request.HTTPError):
                 error.close()
             reason = str(error)
+            if isinstance(error, HTTPError):
+                error.close()
             continue
         listed = (line.split() for line in sums.read_text("ascii", "replace").splitlines())
         if [digest(archive), archive.name] in listed:

@@ -12,8 +12,6 @@ import time
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.support.embedded import EMBEDDED_PYTHON, USUAL_PYTHON
-from tests.support.versions import MAIN_SERIES
 from tests.tools.lanes import blenders, costs, side_by_side, table, wheels
 from tests.tools.lanes.results import Result, collecting_results, summary
 from tests.tools.lanes.running import (
@@ -51,8 +49,7 @@ def main(arguments: Sequence[str]) -> int:
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # several hundred nodes start
     if "--coverage" in arguments:
         return run_with_coverage([one for one in arguments if one != "--coverage"])
-    if str(USUAL_PYTHON) == EMBEDDED_PYTHON:
-        wheels.prepare(MAIN_SERIES, blenders.FOLDER)
+    wheels.fetch_main()
     lanes = [lane for one in arguments for lane in NAMES.get(one, ())]
     options = [one for one in arguments if one not in NAMES]
     if not lanes and any((ROOT / one.partition("::")[0]).exists() for one in options):

@@ -14,8 +14,8 @@ import click
 SECTIONS: Final = {
     "Everyday commands": ("cli.submission", "cli.status", "cli.doctor"),
     "Setting up": (
-        "cli.addon", "cli.node.autostart", "cli.selftest", "cli.demo", "features.software.commands",
-        "cli.node.start", "cli.node.decommissioning",
+        "cli.addon", "cli.blender", "cli.node.autostart", "cli.selftest", "cli.demo",
+        "features.software.commands", "cli.node.start", "cli.node.decommissioning",
     ),
     "Looking at jobs": (
         "cli.jobs.reports", "cli.jobs.task_log", "cli.jobs.files", "cli.jobs.listing",

@@ -11,7 +11,7 @@ import shutil
 import signal
 import sys
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import asynccontextmanager, closing, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO, Final, Self
@@ -21,10 +21,11 @@ import psutil
 from PIL import Image
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.bundled_files import example_scene, is_standalone
+from flamenco_p2p.bundled_files import example_scene
 from flamenco_p2p.cli.jobs.progress import Display, JobProgress, display
 from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
 from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
+from flamenco_p2p.cli.status_line import StatusLine
 from flamenco_p2p.cli.submission import Terminal
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.farm_client import FarmClient
@@ -33,16 +34,17 @@ from flamenco_p2p.common.machine.node_search import ADDRESS_FILE, data_folder_in
 from flamenco_p2p.common.text import is_or_has
 from flamenco_p2p.config import PREFIX
 from flamenco_p2p.data_folder import mark_data_folder
+from flamenco_p2p.distribution.blender_wheel import PYTHON_VARIABLE
 from flamenco_p2p.distribution.installation import program_command
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.job_builder import JobRequest, Scene
 from flamenco_p2p.library.submission import Submitted
 from flamenco_p2p.rules.frames.frame_ranges import count_frames
 from flamenco_p2p.wire.farm_info import Cluster
+from flamenco_p2p.worker.embedded import fetch_if_needed
 from flamenco_p2p.worker.process import folder_of_this_process
 from flamenco_p2p.worker.programs import (
     LIBRARIES_DEBIAN,
-    PYTHON_VARIABLE,
     BlenderRequirement,
     NoBlender,
     Programs,
@@ -59,11 +61,6 @@ _POLL_INTERVAL_S: Final = 0.05
 # If the killed node was rendering, its task is requeued sooner than by default.
 _SETTINGS: Final = {f"{PREFIX}WORKER_TIMEOUT_S": "10"}
 _OUTPUT: Final = "output.txt"
-
-_HOW_TO_GET_BLENDER: Final = (
-    f"Or install Blender as a Python package: `{sys.executable} -m pip install bpy` "
-    "(for Python 3.11 and 3.13)."
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -367,21 +364,23 @@ async def programs_for_scene(scene: Scene) -> tuple[Programs, str]:
     """
     requirement = BlenderRequirement(scene.saved_by, newer_allowed=True)
     programs = await find_programs()
+    with closing(StatusLine(quiet=False)) as status:
+        if await fetch_if_needed(programs, requirement, status.show):
+            programs = await find_programs()
     lacks_blender = isinstance(programs.choose_blender(requirement), NoBlender)
     is_root = sys.platform != "win32" and os.geteuid() == 0
     apt_get = await asyncio.to_thread(shutil.which, "apt-get")
     if lacks_blender and programs.libraries_missing and is_root and apt_get:
         await _install_libraries()
         programs = await find_programs()
-    return programs, await require_blender(programs, requirement)
+    return programs, require_blender(programs, requirement)
 
 
-async def require_blender(programs: Programs, requirement: BlenderRequirement) -> str:
+def require_blender(programs: Programs, requirement: BlenderRequirement) -> str:
     """Return a description of the Blender to use. Raises `Refused` if there is none."""
     choice = programs.choose_blender(requirement)
     if isinstance(choice, NoBlender):
-        installable = not (programs.libraries_missing or await asyncio.to_thread(is_standalone))
-        raise Refused(choice.reason, remedy=_HOW_TO_GET_BLENDER if installable else "")
+        raise Refused(choice.reason)
     return f"{format_version(choice.version)} ({choice.kind}), {choice.path}"
 
 

@@ -190,7 +190,10 @@ async def _with_blenders(facts: DoctorFacts, target: TargetNode) -> DoctorFacts:
         for one in programs.blenders
         if one.devices is not None
     )
-    return replace(facts, blenders=blenders, unusable_blenders=programs.missing)
+    offer = programs.fetchable.offer if programs.fetchable and not programs.blenders else ""
+    return replace(
+        facts, blenders=blenders, unusable_blenders=programs.missing, blender_to_fetch=offer
+    )
 
 
 def _print_findings(findings: tuple[Finding, ...]) -> None:

@@ -10,7 +10,7 @@ import shutil
 import tempfile
 import traceback
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final
 
@@ -34,6 +34,7 @@ from flamenco_p2p.cli.selftest_report import (
     find_redactions,
     render_report,
 )
+from flamenco_p2p.cli.status_line import StatusLine
 from flamenco_p2p.cli.submission import Terminal
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
 from flamenco_p2p.client.base_client import as_record
@@ -53,6 +54,7 @@ from flamenco_p2p.system.background import background
 from flamenco_p2p.system.hardware import hardware
 from flamenco_p2p.wire.files.transferred_files import MadeFile
 from flamenco_p2p.wire.submissions import SubmissionWanted
+from flamenco_p2p.worker.embedded import fetch_if_needed
 from flamenco_p2p.worker.process import folder_of_this_process
 from flamenco_p2p.worker.programs import BlenderRequirement, Programs, find_programs
 
@@ -152,11 +154,12 @@ class SelfTest:
         await self._run_step("doctor", self._ask_doctor)
 
     async def _run_step(self, name: StepName, work: Callable[[], Awaitable[str]]) -> bool:
+        """The machine's step has no limit: it may fetch Blender, and its probes have their own."""
         print_note(f"{STEPS[name]}?")
         began_s = clock.steady_s()
         passed, remedy = False, ""
         try:
-            async with asyncio.timeout(_STEP_TIMEOUT_S):
+            async with asyncio.timeout(None if name == "machine" else _STEP_TIMEOUT_S):
                 message = await work()
             passed = True
         except asyncio.CancelledError:
@@ -212,10 +215,13 @@ class SelfTest:
         self._blenders = (*settings.config.blenders, *copies)
         facts |= await asyncio.to_thread(_hardware, self._folder)
         self._programs = await find_programs(self._blenders)
-        facts["Programs"] = " ".join(f"{each.rstrip('.')}." for each in self._programs.describe())
         scene = await asyncio.to_thread(_scene)
         requirement = BlenderRequirement(scene.saved_by, newer_allowed=True)
-        return f"Found Blender {await demo.require_blender(self._programs, requirement)}."
+        with closing(StatusLine(quiet=False)) as status:
+            if await fetch_if_needed(self._programs, requirement, status.show):
+                self._programs = await find_programs(self._blenders)
+        facts["Programs"] = " ".join(f"{each.rstrip('.')}." for each in self._programs.describe())
+        return f"Found Blender {demo.require_blender(self._programs, requirement)}."
 
     async def _start(self) -> str:
         settings = {f"{PREFIX}BLENDERS": os.pathsep.join(self._blenders)} if self._blenders else {}

@@ -13,8 +13,6 @@ from typing import Any, Final
 
 import click
 from msgspec import UNSET, structs, to_builtins
-from rich.live import Live
-from rich.text import Text
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.command_list import OptionGroupsCommand
@@ -39,8 +37,8 @@ from flamenco_p2p.cli.set_submission import (
     report_set,
     without_repetition,
 )
+from flamenco_p2p.cli.status_line import StatusLine
 from flamenco_p2p.cli.summary import folder_lines, folder_of, notice_lines, why_waiting
-from flamenco_p2p.cli.tables import console
 from flamenco_p2p.cli.target import TargetNode, node_options, target_node
 from flamenco_p2p.client import answers
 from flamenco_p2p.client.base_client import AnyJson, as_record
@@ -79,9 +77,6 @@ from flamenco_p2p.worker.own_blenders import own_blenders
 
 _SHOW_READING_AFTER_S: Final = 3.0
 MAX_PROBLEMS_SHOWN: Final = 10
-_SHOW_PROGRESS_AFTER_S: Final = 0.2
-_FIRST_PAUSE_S: Final = 5.0
-_MAX_PAUSE_S: Final = 60.0
 
 
 class _OutputFolder(PathOnAnyDrive):
@@ -407,7 +402,7 @@ class Terminal(Submitter):
         super().__init__(target)
         self.quiet = quiet
         self.can_ask = can_ask(quiet=quiet)
-        self.status = _StatusLine(quiet=quiet)
+        self.status = StatusLine(quiet=quiet)
         typed_command()  # notes need it in the event loop, where its first call would block
 
     async def check(self, request: job_builder.JobRequest) -> bool:
@@ -515,37 +510,6 @@ class Terminal(Submitter):
 
     def show_progress(self, submission: Submission) -> None:
         self.status.show(_progress_line(submission))
-
-
-class _StatusLine:
-    """Shows the present activity: in place on a terminal, elsewhere in ever rarer lines."""
-
-    def __init__(self, *, quiet: bool) -> None:
-        self._quiet = quiet
-        self._live: Live | None = None
-        self._printed_s: float | None = None
-        self._pause_s = _FIRST_PAUSE_S
-
-    def show(self, text: str) -> None:
-        now_s = clock.steady_s()
-        self._printed_s = self._printed_s or now_s  # short steps print nothing
-        if self._quiet or now_s - self._printed_s < _SHOW_PROGRESS_AFTER_S:
-            return
-        target = console()
-        if target.is_terminal and not target.is_dumb_terminal:
-            self._live = self._live or Live(console=target, auto_refresh=False, transient=True)
-            self._live.start()
-            self._live.update(Text(text), refresh=True)
-        elif now_s - self._printed_s > self._pause_s:
-            self._printed_s, self._pause_s = now_s, min(2 * self._pause_s, _MAX_PAUSE_S)
-            print_note(text)
-
-    def close(self) -> None:
-        """Remove the line, until the next step shows one."""
-        if self._live is not None:
-            self._live.stop()
-        self._live = self._printed_s = None
-        self._pause_s = _FIRST_PAUSE_S
 
 
 def _progress_line(submission: Submission) -> str:

@@ -5,6 +5,7 @@ PyPI, and `pythons.txt` those of Python and its libraries on conda-forge.
 """
 
 import hashlib
+import html
 import io
 import posixpath
 import re
@@ -23,7 +24,7 @@ from packaging.version import Version
 from flamenco_p2p.bundled_files import bundled_file
 from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.distribution import packing
-from flamenco_p2p.distribution.mirrors import Mirror
+from flamenco_p2p.distribution.mirrors import Mirror, conda_channels, package_index
 from flamenco_p2p.distribution.packing import Files
 from flamenco_p2p.rules.requirements import applicable
 
@@ -87,36 +88,59 @@ def pins_id() -> str:
 
 def fetch(system: str) -> Files:
     """Return the folder of a download without the program. Raises `Conflict`."""
-    channel = Mirror("CONDA_CHANNEL_ALIAS", "https://conda.anaconda.org")
-    index = Mirror("PIP_INDEX_URL", "https://pypi.org/simple")
+    channel, index = conda_channels(), package_index()
     python: Files = {}
     for of, path, sha in map(str.split, _pins("pythons.txt").splitlines()):
         if of == system:
-            python |= _conda_files(_checked(channel, f"{channel.url}/conda-forge/{path}", sha))
+            python |= conda_files(_checked(channel, f"{channel.url}/conda-forge/{path}", sha))
     packages: Files = {}
     for url, sha in _wheels(index, system):
         packages |= unzipped(_checked(index, url, sha))
-    series, is_windows = SYSTEMS[system].python, system.startswith("windows")
-    needed = packing.windows_python(python) if is_windows else _posix_python(python, series)
-    return packing.laid_out(system, series, needed, packages)
+    series = SYSTEMS[system].python
+    return packing.laid_out(system, series, needed_of_python(python, system, series), packages)
 
 
 def _wheels(index: Mirror, system: str) -> Iterator[tuple[str, str]]:
     """Yield the address and the hash of each package's wheel; a native one if there is any."""
     supported = _supported_tags(system)
     for name, pinned in _pinned_packages(system):
-        page = f"{index.url}/{name}/"
-        links = re.findall(
-            r'href="([^"#]+)#sha256=(\w{64})"', index.read(page).decode(errors="replace")
-        )
         wheels = [
-            (urljoin(page, link), sha)
-            for link, sha in links
+            (link, sha)
+            for link, sha in _links(index, name)
             if sha in pinned and supported & _tags_of(link)
         ]
         if not wheels:
-            raise Conflict(f"{urlsplit(page).hostname} lacks the expected file of {name}.")
+            raise _lacking(index, name)
         yield min(wheels, key=lambda one: ("-any.whl" in one[0], one[1]))
+
+
+def wheel_address(index: Mirror, package: str, name: str) -> str:
+    """Return where an index has the wheel of this name. Raises `Conflict`."""
+    for link, _ in _links(index, package):
+        if _file_name(link) == name:
+            return link
+    raise _lacking(index, package)
+
+
+def _links(index: Mirror, package: str) -> list[tuple[str, str]]:
+    """Return the address of each file of a package, with its hash if the index tells it."""
+    page = f"{index.url}/{package}/"
+    text = index.read(page).decode(errors="replace")
+    links = re.findall(r'href="([^"#]+)(?:#sha256=(\w{64}))?', text)
+    return [(urljoin(page, html.unescape(link)), sha) for link, sha in links]
+
+
+def _lacking(index: Mirror, package: str) -> Conflict:
+    return Conflict(f"{urlsplit(index.url).hostname} lacks the expected file of {package}.")
+
+
+def wrong_hash(url: str) -> Conflict:
+    name = _file_name(url)
+    return Conflict(f"{name} has arrived with another hash than expected, and was not used.")
+
+
+def _file_name(url: str) -> str:
+    return unquote(posixpath.basename(urlsplit(url).path))
 
 
 def _pinned_packages(system: str) -> Iterator[tuple[str, list[str]]]:
@@ -140,7 +164,7 @@ def _supported_tags(system: str) -> set[tags.Tag]:
 
 def _tags_of(link: str) -> frozenset[tags.Tag]:
     try:
-        return parse_wheel_filename(unquote(posixpath.basename(urlsplit(link).path)))[-1]
+        return parse_wheel_filename(_file_name(link))[-1]
     except ValueError:  # the link leads to an archive of sources
         return frozenset()
 
@@ -148,8 +172,7 @@ def _tags_of(link: str) -> frozenset[tags.Tag]:
 def _checked(mirror: Mirror, url: str, sha: str) -> bytes:
     content = mirror.read(url)
     if hashlib.sha256(content).hexdigest() != sha:
-        name = posixpath.basename(urlsplit(url).path)
-        raise Conflict(f"{name} has arrived with another hash than expected, and was not used.")
+        raise wrong_hash(url)
     return content
 
 
@@ -158,7 +181,7 @@ def unzipped(content: bytes) -> Files:
         return {name: archive.read(name) for name in archive.namelist() if not name.endswith("/")}
 
 
-def _conda_files(content: bytes) -> Files:
+def conda_files(content: bytes) -> Files:
     """Return the files of a package; a link becomes a copy."""
     import zstandard
 
@@ -173,8 +196,10 @@ def _conda_files(content: bytes) -> Files:
         return files
 
 
-def _posix_python(files: Files, series: str) -> Files:
+def needed_of_python(files: Files, system: str, series: str) -> Files:
     """Return the needed files. Of a library's names, programs ask for the one that it contains."""
+    if system.startswith("windows"):
+        return packing.windows_python(files)
     python = (f"bin/python{series}", f"lib/python{series}/")
     return {
         path: content

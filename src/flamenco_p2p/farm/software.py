@@ -57,6 +57,7 @@ class MorePrograms(Struct, frozen=True, kw_only=True):
     copied_blenders: dict[str, str] = {}  # with the path of each on its first machine
     copied_ffmpegs: tuple[str, ...] = ()
     awaits_blender: bool = False  # the Blender that all jobs name is still being copied
+    has_fetched: bool = False  # the embedded Blender has arrived since the node's start
     excuse: Callable[[str], Awaitable[str]] | None = None  # see `Copies.excuse`
 
 
@@ -116,6 +117,7 @@ class MachineSoftware(Struct, frozen=True, kw_only=True):
     `build`: null if its node is too old to tell, or its files were replaced while it runs.
     `by_hand`: how to update it, if the farm leaves it alone. `copies`: the programs that it has
     from other machines. `notes`: what it copies now, and what it could not copy.
+    `blender_offer`: name and size of the Blender that the machine lacks, and could fetch.
     `why_no_worker`: why its node runs without a worker. `why_no_tasks`: why that worker does not
     take all kinds of tasks. `former_version`: the one before the farm's last update, if the machine
     still has it; it `can_go_back` unless the farm's data has got a newer format since.
@@ -130,6 +132,7 @@ class MachineSoftware(Struct, frozen=True, kw_only=True):
     failure: UpdateFailure | None = None
     copies: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    blender_offer: str = ""
     why_no_worker: str = ""
     why_no_tasks: str = ""
     former_version: str = ""
@@ -140,7 +143,7 @@ class MachineSoftware(Struct, frozen=True, kw_only=True):
 class MachineUpdate(Struct, frozen=True, kw_only=True):
     """A machine's part in an update; `text` says it in words.
 
-    `copies` and `notes`: as in `MachineSoftware`.
+    `copies`, `notes` and `blender_offer`: as in `MachineSoftware`.
     """
 
     node: str
@@ -150,6 +153,7 @@ class MachineUpdate(Struct, frozen=True, kw_only=True):
     text: str
     copies: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    blender_offer: str = ""
 
 
 class FarmUpdate(Struct, frozen=True, kw_only=True):

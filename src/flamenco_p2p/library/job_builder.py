@@ -204,10 +204,13 @@ async def scene_in_blender(
         yield open_scene
 
 
+def blender_need(request: JobRequest, scene: Scene) -> BlenderRequirement:
+    return BlenderRequirement(scene.saved_by, newer_allowed=not request.same_blender_only)
+
+
 def require_blender(request: JobRequest, scene: Scene, programs: Programs) -> BlenderProgram:
     """Return the Blender that reads a scene's settings. Raises `Refused`."""
-    need = BlenderRequirement(scene.saved_by, newer_allowed=not request.same_blender_only)
-    blender = programs.choose_blender(need)
+    blender = programs.choose_blender(blender_need(request, scene))
     if isinstance(blender, NoBlender):
         raise Refused(
             f"The scene's settings cannot be read on this machine. {blender.reason}",

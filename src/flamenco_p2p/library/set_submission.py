@@ -31,7 +31,7 @@ from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.job_scan import overridden_paths, refuse_missing_overrides
 from flamenco_p2p.submit.job_settings import OpenScene
 from flamenco_p2p.wire.submissions import Preflight, PreflightWanted
-from flamenco_p2p.worker.own_blenders import own_blenders
+from flamenco_p2p.worker.own_blenders import blenders_for
 
 
 class SubmittedSet(NamedTuple):
@@ -103,7 +103,8 @@ async def plan(submitter: Submitter, request: JobRequest) -> list[Planned]:
         return await _plan_one(submitter, request, None)
     _refuse_fixed_axes(request)
     plan_jobs = _plan_combinations if is_combined else _plan_one
-    programs = await own_blenders(submitter.target.data_dir, request.blender_path)
+    need, data_dir = job_builder.blender_need(request, scene), submitter.target.data_dir
+    programs = await blenders_for(need, data_dir, request.blender_path, submitter.show_step)
     async with job_builder.scene_in_blender(request, scene, programs, submitter.target) as opened:
         planned, profile = await asyncio.gather(
             plan_jobs(submitter, request, opened),

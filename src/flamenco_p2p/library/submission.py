@@ -336,7 +336,7 @@ class Submitter:
         say(f"{name}: {changes.sentence}" if name else changes.sentence)
 
     def show_step(self, text: str) -> None:
-        """Called for each of many files while they are checked."""
+        """Called often during a long step, such as checking many files."""
 
     def show_missing_accepted(self) -> None:
         """Called when the job is submitted without its missing files, unasked."""

@@ -30,6 +30,10 @@ FETCH_DOWNLOAD = Route[None, None](
     "POST", "/api/p2p/v1/node/downloads/{system}", "features.software.handlers.fetch_download",
     "Let this node fetch from the Internet what machines of another system need to join.",
     Role.EVERYTHING, errors=(404, 409), limit_s=math.inf)
+FETCH_BLENDER = Route[None, None](
+    "POST", "/api/p2p/v1/nodes/{node_id}/blender", "features.software.handlers.fetch_blender",
+    "Let a machine begin to fetch the embedded Blender from the Internet.",
+    Role.EVERYTHING, Routing.NAMED_NODE, errors=(404, 409))
 DESCRIBE_SOFTWARE = Route[None, software.MachineSoftware](
     "GET", "/api/p2p/v1/peer/software", "features.software.handlers.describe_software",
     "Get this node's version, and how far its update is.",

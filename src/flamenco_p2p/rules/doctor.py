@@ -133,6 +133,7 @@ class DoctorFacts(Struct, frozen=True, kw_only=True):
     disk: DataDisk | None = None
     blenders: tuple[BlenderDevices, ...] = ()
     unusable_blenders: tuple[str, ...] = ()  # Each sentence says why a Blender cannot be used.
+    blender_to_fetch: str = ""  # Its name and size, if this machine has no Blender.
     presence: Presence | None = None
     # Whether logind lets the node prevent sleep; None on systems without logind.
     may_stay_awake: bool | None = None
@@ -240,6 +241,12 @@ def _check_rendering(facts: DoctorFacts) -> Iterator[Finding]:
             f"The data folder {facts.disk.path} is on a disk that is mounted with noexec, so a "
             "Blender that is copied from another machine cannot run.",
             NOEXEC_REMEDY,
+        )  # fmt: skip
+    if facts.blender_to_fetch:
+        yield Finding(
+            "blender", "warning",
+            f"This machine has no Blender. It can fetch {facts.blender_to_fetch}.",
+            "Press “Fetch Blender” on the farm's page, or run `flamenco-p2p fetch-blender`.",
         )  # fmt: skip
     for why in facts.unusable_blenders:
         yield Finding("rendering", "warning", why)

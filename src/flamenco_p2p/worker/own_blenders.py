@@ -1,13 +1,14 @@
 """Finds the Blenders with which this machine opens scenes for submissions."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from flamenco_p2p.common.frames.keys import KEYS_SINCE
 from flamenco_p2p.common.machine.blender_variables import start_script
 from flamenco_p2p.config import load_config
 from flamenco_p2p.files.copy_folder import CopyFolder
+from flamenco_p2p.worker.embedded import fetch_if_needed
 from flamenco_p2p.worker.programs import BlenderRequirement, NoBlender, Programs, find_blenders
 
 
@@ -19,6 +20,15 @@ async def own_blenders(data_dir: Path, named: str = "") -> Programs:
     script = start_script(data_dir, named)
     artists = [str(script), named] if await asyncio.to_thread(script.exists) else [named]
     return await find_blenders([*filter(None, artists), *settings.config.blenders], copies)
+
+
+async def blenders_for(
+    need: BlenderRequirement, data_dir: Path, named: str, show: Callable[[str], None]
+) -> Programs:
+    """Find this machine's Blenders, after fetching the embedded one if it is due."""
+    programs = await own_blenders(data_dir, named)
+    has_fetched = await fetch_if_needed(programs, need, show)
+    return await own_blenders(data_dir, named) if has_fetched else programs
 
 
 async def blender_for_keys(data_dir: Path, named: str, saved_by: tuple[int, int]) -> Sequence[str]:

@@ -18,6 +18,8 @@ from msgspec import Struct, field, structs
 from flamenco_p2p.common.machine.blender_variables import remembered_blenders
 from flamenco_p2p.common.machine.node_search import user_folder
 from flamenco_p2p.data_folder import cache_folder
+from flamenco_p2p.distribution import blender_wheel
+from flamenco_p2p.distribution.blender_wheel import PinnedBlender
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed, RenderDevices
 from flamenco_p2p.farm.software import NO_MORE_PROGRAMS, MorePrograms
 from flamenco_p2p.in_blender import loader
@@ -34,7 +36,6 @@ BlenderKind = Literal["configured", "installed", "copied", "embedded"]
 FfmpegKind = Literal["installed", "copied", "embedded"]
 
 EMBEDDED_SCRIPT: Final = loader.FOLDER / "embedded_blender.py"
-PYTHON_VARIABLE: Final = "FLAMENCO_P2P_EMBEDDED_PYTHON"
 
 # A program counts as stuck after this long without using processor or disk. A new program gets more
 # time, as it waits while a virus scanner, or macOS itself, checks it.
@@ -53,6 +54,10 @@ LIBRARIES_DEBIAN: Final = (
 )
 """Packages that the embedded Blender needs on Debian, Ubuntu and similar systems."""
 
+FETCH_OFFER: Final = (
+    "To get one from the Internet, press “Fetch Blender” on the farm's page, or run "
+    "`flamenco-p2p fetch-blender`."
+)
 NO_FFMPEG: Final = "No FFmpeg was found. To make videos on this machine, install Blender or FFmpeg."
 BLENDER_ENCODES_VIDEOS: Final = "No FFmpeg was found, so Blender makes the videos on this machine."
 
@@ -131,6 +136,10 @@ class BlenderRequirement(Struct, frozen=True):
     version: tuple[int, int] | None  # This is Blender's major and minor version; None if unknown.
     newer_allowed: bool
 
+    def is_met_by(self, version: Version) -> bool:
+        series = self.version or version[:2]
+        return version[:2] == series or (self.newer_allowed and version[:2] > series)
+
 
 class NoBlender(Struct, frozen=True):
     reason: str  # These sentences say why no Blender of this machine is suitable.
@@ -150,6 +159,8 @@ class Programs(Struct, frozen=True):
     missing: tuple[str, ...] = ()
     libraries_missing: bool = False
     """Whether only system libraries are missing for the embedded Blender."""
+    fetchable: PinnedBlender | None = None
+    """The embedded Blender, if this machine could have it, but has not fetched it."""
     has_store_blender: bool = False
     more: MorePrograms = NO_MORE_PROGRAMS
     unused_cards: tuple[str, ...] = ()  # This is the machine's setting of the same name.
@@ -202,21 +213,24 @@ class Programs(Struct, frozen=True):
         series = None if required is None else required.version
         if required is None or series is None:
             return min(self.blenders, key=preference)
-        suitable = [
-            one
-            for one in self.blenders
-            if one.version[:2] == series or (required.newer_allowed and one.version[:2] > series)
-        ]
+        suitable = [one for one in self.blenders if required.is_met_by(one.version)]
         if suitable:
             return min(suitable, key=preference)
         available = ", ".join(sorted({format_version(one.version) for one in self.blenders}))
         newer = " or newer" if required.newer_allowed else ""
         need = format_version(series)
         store = f" {STORE_PROBLEM}" if self.has_store_blender else ""
+        offer = f" {FETCH_OFFER}" if self.needs_fetch(required) else ""
         return NoBlender(
             f"The job needs Blender {need}{newer}; this machine has {available}. "
-            f"Install Blender {need} here.{store}"
+            f"Install Blender {need} here.{store}{offer}"
         )
+
+    def needs_fetch(self, required: BlenderRequirement) -> bool:
+        """Return whether the Blender that can be fetched meets a need, and none of those here."""
+        versions = (one.version for one in self.blenders)
+        helps = self.fetchable is not None and required.is_met_by(self.fetchable.version)
+        return helps and not any(map(required.is_met_by, versions))
 
     def named_blender(self, path: str) -> str:
         """Return the Blender for a path that a job names: the path itself, or the local copy."""
@@ -256,6 +270,7 @@ class Programs(Struct, frozen=True):
             "No Blender was found on this machine. Install one from blender.org, put its folder "
             "into PATH, or name it in the settings. If another machine has a portable one, this "
             "machine copies it when a job needs it.",
+            *([FETCH_OFFER] if self.fetchable else []),
             *self.missing,
         ]
 
@@ -279,6 +294,7 @@ async def find_blenders(
         answers.append(STORE_PROBLEM)
     return Programs(
         blenders=blenders,
+        fetchable=await asyncio.to_thread(blender_wheel.fetchable),
         has_store_blender=in_store,
         missing=tuple(dict.fromkeys(answer for answer in answers if isinstance(answer, str))),
         libraries_missing=isinstance(wheel, list) and any(map(_MISSING_LIBRARY.search, wheel)),
@@ -339,15 +355,23 @@ async def probe_blender(kind: BlenderKind, path: str) -> BlenderProgram | str:
     return BlenderProgram(answer, kind, (path,), path)
 
 
+async def embedded_or_problem() -> BlenderProgram | str:
+    """Return the embedded Blender, or a sentence why it does not start."""
+    found = await _embedded_blender()
+    return found if isinstance(found, BlenderProgram) else _embedded_blender_error(found or ())
+
+
 async def _embedded_blender() -> BlenderProgram | list[str] | None:
     """Return the `bpy` wheel's Blender; its output if it does not work; None without the wheel."""
-    if not (python := os.environ.get(PYTHON_VARIABLE)):
+    if not (python := await asyncio.to_thread(blender_wheel.embedded_python)):
         return None
-    found = await _program_output((python, "-c", _PRINTS_WHEEL))
-    if len(found) != 1 or not await asyncio.to_thread(os.path.isfile, found[0]):
+    # As the real Blender does, it ignores the packages and variables that are meant for others.
+    isolated = (python, "-Es")
+    found = await _program_output((*isolated, "-Xutf8", "-Pc", _PRINTS_WHEEL))
+    if not found or not await asyncio.to_thread(os.path.isfile, found[-1]):
         return found
-    argv = (python, str(EMBEDDED_SCRIPT))
-    answer = await _version_of(found[0], argv)
+    argv = (*isolated, str(EMBEDDED_SCRIPT))
+    answer = await _version_of(found[-1], argv)
     if isinstance(answer, list):
         return answer
     return BlenderProgram(answer, "embedded", argv, "embedded in this program")

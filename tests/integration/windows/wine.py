@@ -15,13 +15,14 @@ from pathlib import Path
 from typing import IO
 
 from downloads import conda_forge, tools, windows
-from flamenco_p2p.worker.programs import PYTHON_VARIABLE
-from tests.support.versions import MAIN_SERIES
-from tests.tools.lanes import wheels
+from flamenco_p2p.distribution import blender_fetch
+from flamenco_p2p.distribution.blender_wheel import PYTHON_VARIABLE, pinned
 
 ROOT = Path(__file__).parents[3]
 TOOLS = Path(sys.prefix) / "windows"
 """What `prepare` installs. Tests only read it."""
+_BLENDER = pinned("windows-x64")
+_BLENDER_PLACE = _BLENDER.place_below(TOOLS / "bpy")
 USER = "Jörg 渲染"
 PYTHON = r"C:\Python\python.exe"
 BLENDERS_PYTHON = r"C:\Bpy\python.exe"
@@ -69,7 +70,7 @@ def use_fixed_addresses() -> None:
 def prepare() -> None:
     """Install Python with its packages, and a new Windows, unless they are up to date."""
     sources = (ROOT / "pyproject.toml").read_bytes().partition(b"[project.scripts]")[0]
-    sources += f"{windows.SERIES} {wheels.SERIES[MAIN_SERIES]}".encode()
+    sources += f"{windows.SERIES} {_BLENDER}".encode()
     mark = TOOLS / hashlib.sha256(sources + Path(__file__).read_bytes()).hexdigest()[:12]
     if not mark.exists():
         shutil.rmtree(TOOLS, ignore_errors=True)
@@ -85,9 +86,9 @@ def _install_pythons() -> None:
     _install_python(TOOLS / "python", windows.SERIES, *program, "pip")
     keep_wake_ups(TOOLS / "python")
     _link_random_bytes(TOOLS / "python")
-    version = wheels.SERIES[MAIN_SERIES]
-    _install_python(TOOLS / "bpy", wheels.PYTHONS[version], f"bpy=={version}")
-    _avoid_placeholders(TOOLS / "bpy/Lib/site-packages/bpy/__init__.pyd")
+    blender_fetch.fetch(_BLENDER, _BLENDER_PLACE.parent, lambda _: None)
+    shutil.copy(TOOLS / "python/ucrtbase.dll", _BLENDER_PLACE)  # Windows has it, too
+    _avoid_placeholders(_BLENDER_PLACE / "Lib/site-packages/bpy/__init__.pyd")
 
 
 def _install_python(folder: Path, series: str, *packages: str) -> None:
@@ -145,7 +146,7 @@ def new_windows(folder: Path, *, lists_drives: bool) -> Iterator[Windows]:
     )  # fmt: skip
     (folder / "drive_c" / system.name).symlink_to(system)
     (folder / "drive_c" / "Python").symlink_to(TOOLS / "python")
-    (folder / "drive_c" / "Bpy").symlink_to(TOOLS / "bpy")
+    (folder / "drive_c" / "Bpy").symlink_to(_BLENDER_PLACE)
     machine = Windows(folder)
     try:
         machine.boot(lists_drives=lists_drives)

@@ -6,14 +6,14 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from flamenco_p2p.worker.programs import PYTHON_VARIABLE
+from flamenco_p2p.distribution.blender_wheel import PYTHON_VARIABLE
 from tests.support.versions import MAIN_SERIES
 from tests.tools.lanes import real_blender, wheels
 from tests.tools.lanes.running import run_pytest
 
 FOLDER = Path(sys.prefix) / "blenders"
 PROGRAM = "program"
-PARTS = (*wheels.SERIES, PROGRAM)
+PARTS = (MAIN_SERIES, *wheels.OTHER_SERIES, PROGRAM)
 
 
 def run(part: str, arguments: Sequence[str], variables: Mapping[str, str]) -> bool:
@@ -21,12 +21,11 @@ def run(part: str, arguments: Sequence[str], variables: Mapping[str, str]) -> bo
     if (sys.platform, platform.machine()) != ("linux", "x86_64"):
         sys.exit("The lane for today's Blenders needs Linux on an Intel or AMD processor.")
     if part != PROGRAM:
-        python = wheels.prepare(part, FOLDER)
         print(f"The wheel of Blender {part}", flush=True)  # noqa: T201 -- this is a command
-        mark = "wheel" if part == MAIN_SERIES else "other_wheels"
-        return bool(
-            run_pytest(["-m", mark, *arguments], {**variables, PYTHON_VARIABLE: str(python)})
-        )
+        if part == MAIN_SERIES:
+            return bool(run_pytest(["-m", "wheel", *arguments], variables))
+        python = {PYTHON_VARIABLE: str(wheels.prepare(part, FOLDER))}
+        return bool(run_pytest(["-m", "other_wheels", *arguments], {**variables, **python}))
     try:
         path = f"{real_blender.prepare(FOLDER / PROGRAM)}{os.pathsep}{os.environ['PATH']}"
     except real_blender.NotSupplied as reason:

@@ -61,14 +61,13 @@ def lanes_of(file: PurePath, marks: Set[str], platform: str) -> set[str]:
         return {"quick"} if "on_windows" in marks and not needs_installed else set()
     if needs_installed:
         return _lanes_with_installed(file, marks)
-    lanes = {"wheel", "blenders"} if marks & {"main_blender", "each_wheel", "bpy"} else set()
-    if "each_wheel" in marks:
-        lanes.add("other_wheels")
-    if "in_quick" in marks:  # that lane installs no Blender, so it takes only the embedded one
-        lanes.add("quick")
-    elif not marks & {"main_blender", "each_wheel"}:
-        lanes.add(lane_of_folder(file))
-    return lanes
+    lanes = {"other_wheels", "blenders"} if "each_wheel" in marks else set()
+    # All lanes have the same embedded Blender, so only one of them runs a test with it.
+    if "in_quick" in marks:
+        return {*lanes, "quick"}
+    if marks & {"main_blender", "each_wheel", "bpy"}:
+        return {*lanes, "wheel", "blenders"}
+    return {lane_of_folder(file)}
 
 
 def _lanes_with_installed(file: PurePath, marks: Set[str]) -> set[str]:

@@ -15,7 +15,7 @@ from tests.support.versions import wheel_folder
 
 ROOT = Path(__file__).parents[3]
 LIBRARIES = Path(sysconfig.get_path("purelib"))
-_LEFT_OUT = ("flamenco", "_editable")
+_LEFT_OUT = ("flamenco", "_editable", "openexr-")  # without it, the extra allows no fetch
 
 
 def run(*argv: object) -> None:

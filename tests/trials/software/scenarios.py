@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from downloads import program as this_checkout
+from flamenco_p2p.distribution.blender_wheel import PYTHON_VARIABLE
 from tests.integration.network.lab.machine import ENTER, Machine
 from tests.integration.network.lab.namespaces import in_the_machines_network
 from tests.integration.network.lab.studio import Studio
@@ -67,7 +68,9 @@ class InstalledMachine(Machine):
 
     def _program(self, *words: str, output: IO[bytes]) -> subprocess.Popen[bytes]:
         program = [str(self.environment / "bin" / "flamenco-p2p"), "--data-dir", str(self.folder)]
-        variables = inherited_variables()
+        variables = inherited_variables() | {  # so that it has no embedded Blender
+            PYTHON_VARIABLE: "", "XDG_DATA_HOME": str(self.environment),
+        }  # fmt: skip
         return subprocess.Popen(
             [sys.executable, "-S", "-E", str(ENTER), *self.where(), *program, *words],
             env=variables | self.environ | {"FLAMENCO_P2P_USE": "always"},

@@ -22,7 +22,7 @@ from flamenco_p2p.common.machine.node_search import OWN_FOLDER, user_folder
 from flamenco_p2p.common.machine.own_folders import Contents, contents_of, delete_tree, is_link
 from flamenco_p2p.common.machine.own_names import CACHE_FOLDER, USER_FOLDER
 from flamenco_p2p.data_folder import NODE_FILE, DataFolder, cache_folder, default_folder
-from flamenco_p2p.distribution import service
+from flamenco_p2p.distribution import blender_wheel, service
 from flamenco_p2p.distribution.installation import installation, runs_from
 from flamenco_p2p.system.late_deletion import delete_after_exit
 from flamenco_p2p.system.tools import runs_on
@@ -156,8 +156,9 @@ def _quoted(path: str) -> str:
 
 
 def remove_caches() -> None:
-    """Delete the caches, but not the folders of other machines' nodes beside them."""
+    """Delete the caches and the embedded Blender, but not the folders of nodes beside them."""
     own_files.delete(cache_folder(), CACHE_FOLDER)
+    delete_tree(blender_wheel.usual_folder())
     own_files.delete(user_folder(os.environ), USER_FOLDER)
     with suppress(OSError):  # it may contain the program, or the data of other nodes
         if (shared := default_folder().parent).name == OWN_FOLDER:

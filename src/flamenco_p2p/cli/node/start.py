@@ -19,10 +19,11 @@ from flamenco_p2p.common.machine.addon_notes import note_origin, programs_folder
 from flamenco_p2p.common.machine.blender_variables import remember_blender
 from flamenco_p2p.common.machine.node_search import user_folder
 from flamenco_p2p.config import load_config
+from flamenco_p2p.distribution.blender_wheel import embedded_python
 from flamenco_p2p.distribution.installation import program_command, runs_from
 from flamenco_p2p.system.tools import start_apart
 from flamenco_p2p.wire.farm_info import Cluster
-from flamenco_p2p.worker.programs import PYTHON_VARIABLE, blender_candidates
+from flamenco_p2p.worker.programs import blender_candidates
 
 START_WITHIN_S: Final = 120.0
 JOIN_WITHIN_S: Final = 20.0
@@ -59,7 +60,7 @@ def _name_blenders(data_dir: Path, given: Path | None) -> None:
     """Tell the node of a Blender: the given one, or else those that it would not find."""
     named = load_config(data_dir, os.environ, {}).config.blenders
     more = [given.absolute()] if given else []
-    if not (more or blender_candidates(named) or os.environ.get(PYTHON_VARIABLE)):
+    if not (more or blender_candidates(named) or embedded_python()):
         places = (Path.home(), Path("/opt"), Path("/srv"))
         found = (path for place in places for path in place.glob("*/[bB]lender*/blender"))
         if not (more := [path for path in found if path.is_file()]):

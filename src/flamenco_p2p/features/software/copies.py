@@ -24,6 +24,7 @@ from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import UseSetting, Worker
 from flamenco_p2p.features.software import rules
 from flamenco_p2p.features.software.context import SoftwareContext
+from flamenco_p2p.features.software.embedded import Embedded
 from flamenco_p2p.features.software.offers import FolderCopies, Offers
 from flamenco_p2p.files.copy_folder import CopyFolder, LocalProgram, this_system
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
@@ -58,13 +59,15 @@ class Copies:
         self._folder = folder
         self._offers = offers
         self._copies: list[LocalProgram] = []
-        self._found_later: dict[str, str] = {}  # on this machine, since the worker has searched
+        self.embedded = Embedded(context.config.name)
+        # Blenders that were put on this machine after the worker had searched.
+        self._found_later: dict[str, LocalProgram] = {}
         self._wake = asyncio.Event()
         self._last_query: object = None
         self._first_asked_s = self._next_query_s = 0.0
         self._failures: dict[tuple[str, NodeId], tuple[float, str]] = {}  # until when, and why
         self._checked_s = self._lost_s = float("-inf")
-        self._lacks_blender = False
+        self._lacking: list[Job] = []
         self._used_s: dict[str, float] = {}
         self._activity = ""
 
@@ -84,9 +87,10 @@ class Copies:
         """What is being copied, what could not be, and which Blenders do not start."""
         problems = (why for until_s, why in self._failures.values() if until_s > clock.steady_s())
         service, name = self._context.worker(), self._context.config.name
-        known = service.found_programs if service and self._lacks_blender else None
+        known = service.found_programs if service and self._lacking else None
         broken = dict.fromkeys((*self._offers.problems, *(known.missing if known else ())))
-        notes = (self._activity, *problems, *(f"On {name}: {one}" for one in broken))
+        own = (self._activity, self.embedded.note, *problems)
+        notes = (*own, *(f"On {name}: {one}" for one in broken))
         return tuple(filter(None, notes))
 
     async def excuse(self, why: str) -> str:
@@ -119,6 +123,7 @@ class Copies:
             self._wake.clear()
             with failures:
                 await self._copy_missing()
+                await self._provide_embedded()
             rested_s = clock.steady_s() + PAUSE_S
 
     async def _copy_missing(self) -> None:
@@ -129,8 +134,6 @@ class Copies:
         jobs = rules.jobs_for(awake[0], context.live_state.jobs.values()) if awake else []
         await self._discard_damaged(service, is_needed=bool(jobs))
         await self._note_use(jobs)
-        if not context.settings.now.copy_programs:
-            return
         task_types, known = service.config.task_types, service.found_programs
         renders = BLENDER_TASK_TYPE in task_types
         copied = [one.program for one in self._copies]  # the farm learns of them between two tasks
@@ -140,7 +143,9 @@ class Copies:
             named = ""
         lacking = [job for job in jobs if renders and rules.lacks_blender(job, awake[0])]
         lacking = [job for job in lacking if not any(rules.fits(job, one) for one in copied)]
-        self._lacks_blender = bool(lacking)
+        self._lacking = lacking
+        if not context.settings.now.copy_programs:
+            return
         lacks_ffmpeg = bool(jobs and known and known.ffmpeg is None and "ffmpeg" in task_types)
         if await self._use_own_blender(service, lacking):
             return
@@ -157,6 +162,27 @@ class Copies:
             await self._copy(service, wanted[0], offered[wanted[0]], named=named)
             self._last_query = None
             self._wake.set()
+
+    def fetch_embedded(self) -> None:
+        """Begin to fetch the embedded Blender, as a person has asked for it."""
+        self.embedded.is_clicked = True
+        self._wake.set()
+
+    async def _provide_embedded(self) -> None:
+        """Turn to the embedded Blender where neither this machine nor a neighbour has helped."""
+        service = self._context.worker()
+        if service is None or (known := service.found_programs) is None:
+            return
+        renders = BLENDER_TASK_TYPE in service.config.task_types
+        renders &= service.config.use != UseSetting.NEVER and not self._context.named_blender()
+        added = [one.program for one in (*self._copies, *self._found_later.values())]
+        has_none = not known.blenders and all(one.kind != "blender" for one in added)
+        unserved = (job for job in self._lacking if not any(rules.fits(job, one) for one in added))
+        blender = known.fetchable
+        helps = blender and any(rules.version_fits(job, blender.version) for job in unserved)
+        await self.embedded.provide(blender, is_needed=renders and bool(has_none or helps))
+        if self.embedded.has_arrived:
+            await service.use_programs(self._more_programs())
 
     async def _damaged(self) -> list[LocalProgram]:
         copies, is_whole = self._copies, self._folder.is_whole
@@ -212,7 +238,7 @@ class Copies:
         for one in await self._offers.own_programs() if jobs else ():
             is_new = one.program.id not in self._found_later
             if is_new and any(rules.fits(job, one.program) for job in jobs):
-                self._found_later[one.program.id] = one.path
+                self._found_later[one.program.id] = one
                 await service.use_programs(self._more_programs())
                 return True
         return False
@@ -300,9 +326,10 @@ class Copies:
     def _more_programs(self) -> MorePrograms:
         blenders = [one for one in self._copies if one.program.kind == "blender"]
         return MorePrograms(
-            own_blenders=tuple(self._found_later.values()),
+            own_blenders=tuple(one.path for one in self._found_later.values()),
             copied_blenders={one.path: one.program.origin for one in blenders},
             copied_ffmpegs=tuple(one.path for one in self._copies if one not in blenders),
+            has_fetched=self.embedded.has_arrived,
             excuse=self.excuse,
         )
 

@@ -58,6 +58,11 @@ async def update_node(farm: Farm, body: records.UpdateOrder) -> records.MachineS
     return await farm.software.own_software()
 
 
+async def fetch_blender(farm: Farm) -> None:
+    farm.require_worker()
+    farm.software.copies.fetch_embedded()
+
+
 async def fetch_download(request: web.Request, farm: Farm) -> None:
     giving = await asyncio.to_thread(lambda: farm.software.giving)
     await giving.fetch(request.match_info["system"])

@@ -232,7 +232,7 @@ def _row(
     return MachineUpdate(
         node=machine.node, name=machine.name, state=state, text=text, copies=machine.copies,
         version=machine.version if machine.build is None else _title(machine.build, builds),
-        notes=machine.notes,
+        notes=machine.notes, blender_offer=machine.blender_offer,
     )  # fmt: skip
 
 
@@ -298,8 +298,14 @@ def fits(job: Job, program: records.PortableProgram) -> bool:
     """Return whether a program is a Blender with the version and the features that a job needs."""
     if program.kind != "blender" or len(program.version) != 3:
         return False
-    major, minor, patch = program.version
-    devices = RenderDevices(missing_features=program.missing_features)
+    return version_fits(job, program.version, program.missing_features)
+
+
+def version_fits(
+    job: Job, version: tuple[int, ...], missing_features: tuple[str, ...] = ()
+) -> bool:
+    major, minor, patch = version
+    devices = RenderDevices(missing_features=missing_features)
     need = job.spec.device
     software = structs.replace(
         NO_DEVICE_NEED, features=need.features, secondary=need.secondary, unfit=need.unfit

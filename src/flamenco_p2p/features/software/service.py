@@ -61,6 +61,7 @@ class SoftwareService:
             node=format_id(self._context.node), name=config.name, version=__version__, build=build,
             by_hand=updates.RESTART if build is None else by_hand, step=self.updater.step,
             failure=self.updater.failure, copies=self.copies.titles, notes=self.copies.notes,
+            blender_offer=self.copies.embedded.offer,
             why_no_worker=self._why_no_worker(), why_no_tasks=self._why_no_tasks(),
             former_version=self.updater.former_version, can_go_back=self.updater.can_go_back,
             is_going_back=self.updater.is_going_back,
@@ -90,4 +91,6 @@ class SoftwareService:
             if self._context.settings.now.copy_programs
             else "the setting “Copy Blender and FFmpeg” (`copy_programs`) is off"
         )
-        return " ".join((f"{config.name} has no working Blender; {copying}.", *found.missing))
+        offer = " Or press “Fetch Blender” on the farm's page." if found.fetchable else ""
+        lack = f"{config.name} has no working Blender; {copying}.{offer}"
+        return " ".join((lack, *found.missing))

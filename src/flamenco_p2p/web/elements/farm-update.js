@@ -1,5 +1,5 @@
 // @ts-check
-/** The offer to update the machines, how far that is, and the Blenders that machines copy. Hidden if there is nothing to say. */
+/** The offer to update the machines, how far that is, and the Blenders that machines copy or fetch. Hidden if there is nothing to say. */
 
 import { chip } from './status.js';
 import { actionButton } from './action-button.js';
@@ -9,7 +9,7 @@ import { farm } from '../lib/farm/farm.js';
 import { html, repeat } from '../vendor/lit-html.js';
 import { Component, withCode } from '../lib/component.js';
 
-/** @typedef {{node: string, name: string, version: string, state: string, text: string, notes: string[]}} MachineUpdate */
+/** @typedef {{node: string, name: string, version: string, state: string, text: string, notes: string[], blender_offer?: string}} MachineUpdate */
 
 const PATH = '/api/p2p/v1/update';
 const BUSY_INTERVAL_MS = 2000;
@@ -22,33 +22,38 @@ class FarmUpdate extends Component {
   #ticks = 0;
 
   get topics() {
-    return ['farm', 'settings'];
+    return ['farm', 'settings', 'workers'];
   }
 
   connectedCallback() {
     super.connectedCallback();
     this.repeat(BUSY_INTERVAL_MS, () => {
       const update = knownAnswer(PATH);
-      const isBusy = update?.is_running || notesOf(update).length > 0;
+      const isBusy = update?.is_running || notesOf(update).length > 0 || hasMachineWithoutBlender();
       if (!document.hidden && (isBusy || ++this.#ticks % CALM_TICKS === 0)) refetch(PATH);
     });
   }
 
   draw() {
     const nodes = farm.cluster?.nodes ?? [];
-    const update = nodes.length > 1 ? cachedGet(PATH, nodes.map(({ id, online, version }) => `${id} ${online} ${version}`).join()).data : undefined;
+    const mayFetch = [...farm.workers.values()].some((worker) => worker.node && !worker.blenders?.some(({ kind }) => kind === 'embedded'));
+    const update = nodes.length > 1 || mayFetch ? cachedGet(PATH, nodes.map(({ id, online, version }) => `${id} ${online} ${version}`).join()).data : undefined;
     /** @type {MachineUpdate[]} */
     const listed = Object.keys(LISTED).flatMap((state) => update?.machines.filter((/** @type {MachineUpdate} */ one) => one.state === state) ?? []);
     const notes = notesOf(update);
+    /** @type {MachineUpdate[]} */
+    const lacking = update?.machines.filter((/** @type {MachineUpdate} */ one) => one.blender_offer) ?? [];
+    const hasNews = notes.length > 0 || lacking.length > 0;
     const isDue = Boolean(update?.offer) || listed.length > 0;
     const offersUndo = Boolean(update?.former_version) && (isDue || this.hasAttribute('data-lasting'));
-    this.hidden = !isDue && !notes.length && !offersUndo;
+    this.hidden = !isDue && !hasNews && !offersUndo;
     if (this.hidden) return '';
-    if (!isDue && !notes.length) return html`<details class="dim"><summary>Version</summary><p>${update.headline}</p>${undo(update)}</details>`;
+    if (!isDue && !hasNews) return html`<details class="dim"><summary>Version</summary><p>${update.headline}</p>${undo(update)}</details>`;
     return html`<section aria-label="Programs of the machines">
       ${isDue ? html`<h2>Update</h2><p>${update.headline}</p>` : html`<h2>Programs</h2>`}
       <ul>${repeat(listed.slice(0, MAX_SHOWN), ({ node }) => node, ({ name, state, text }) => html`<li class="small">${chip(LISTED[state], '')}<p>${name} <span class="dim">${withCode(text)}</span></p></li>`)}
         ${repeat(notes.slice(0, MAX_SHOWN), (_, at) => at, (note) => html`<li class="small dim">${note}</li>`)}</ul>
+      ${lacking.slice(0, MAX_SHOWN).map(({ node, name, blender_offer: offer }) => html`<p>${name} lacks a Blender, and can get ${offer} from the Internet. ${fetchBlenderButton(node)}</p>`)}
       ${listed.length > MAX_SHOWN ? html`<p class="small dim">and ${listed.length - MAX_SHOWN} more</p>` : ''}
       ${isDue && !farm.readOnly ? button(update) : ''}
       ${offersUndo ? undo(update) : ''}
@@ -58,6 +63,14 @@ class FarmUpdate extends Component {
 
 /** @param {any} update @returns {string[]} */
 const notesOf = (update) => update?.machines.flatMap((/** @type {MachineUpdate} */ one) => one.notes) ?? [];
+
+const hasMachineWithoutBlender = () => [...farm.workers.values()].some((worker) => worker.node && worker.status === 'awake' && !worker.blenders?.length);
+
+/** Return the button with which a machine fetches the embedded Blender. @param {string} node */
+export function fetchBlenderButton(node) {
+  const begin = () => runAction([`/api/p2p/v1/nodes/${node}/blender`], (path) => request('POST', path), () => 'The machine fetches Blender. The overview shows how far it is.');
+  return farm.readOnly ? '' : html`<button @click=${() => begin().then(() => refetch(PATH))}>Fetch Blender</button>`;
+}
 
 /** Return the way back to the version before the last update, or why there is none. @param {any} update */
 function undo({ former_version: former, why_no_undo: obstacle }) {

@@ -7,6 +7,7 @@ import { comparison, sparklines } from '../elements/machine-charts.js';
 import { chip } from '../elements/status.js';
 import { thumbnail } from '../elements/job-parts.js';
 import { actionButton, actionButtons } from '../elements/action-button.js';
+import { fetchBlenderButton } from '../elements/farm-update.js';
 import { machineSettings } from '../elements/machine-settings.js';
 import { whenDone } from '../elements/when-done.js';
 import { runAction } from '../lib/farm/actions.js';
@@ -250,7 +251,7 @@ class MachineDoctor extends Component {
         <span class="dim" role="status">${this.#findings || this.#error ? `At ${formatTime(this.#checkedAt)}: ` : ''}${this.#findings && !problems.length ? `${counted(passed, 'check')} passed.` : ''}</span></p>
       ${this.#error ? html`<p class="fails" role="alert">${this.#error}</p>` : ''}
       <ul class="findings">${problems.sort((a, b) => a.verdict.localeCompare(b.verdict)).map((one) => html`<li>${chip(MARKS[one.verdict], one.verdict)}
-        <div>${withCode(one.finding)}<p class="dim">${withCode(one.remedy)}</p></div></li>`)}</ul>`;
+        <div>${withCode(one.finding)}<p class="dim">${withCode(one.remedy)}</p>${one.name === 'blender' ? fetchBlenderButton(this.#node) : ''}</div></li>`)}</ul>`;
   }
 
   async #check() {

@@ -13,7 +13,12 @@ from flamenco_p2p.farm.devices import DeviceNeed, RenderDevices
 from flamenco_p2p.worker.blender.output_parser import lacking
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.commands.context import run_best_blender
-from flamenco_p2p.worker.programs import BlenderProgram, BlenderRequirement, Programs
+from flamenco_p2p.worker.programs import (
+    BlenderProgram,
+    BlenderRequirement,
+    Programs,
+    format_version,
+)
 from tests.support.forked_blender import OPTIONS
 from tests.unit.worker.recording_context import RecordingContext
 
@@ -58,7 +63,8 @@ async def test_another_blender_renders_what_the_best_one_was_built_without(
     await run_command("blender-render", render(denoised_scene, tmp_path), context)
     with Image.open(tmp_path / "0001.png") as picture:
         assert picture.size == (32, 32)
-    note = "note: This Blender lacks OpenImageDenoise. So Blender 5.0.1 (embedded) renders this."
+    other = f"Blender {format_version(forked_embedded.version)} (embedded)"
+    note = f"note: This Blender lacks OpenImageDenoise. So {other} renders this."
     assert context.lines.count(note) == 1
     assert len(context.started) == 2
 

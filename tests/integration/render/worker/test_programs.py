@@ -155,7 +155,7 @@ async def test_the_installed_blender_is_found_with_its_version() -> None:
 async def test_the_embedded_blender_is_found_with_its_version() -> None:
     found = await find_programs()
     (embedded,) = [one for one in found.blenders if one.kind == "embedded"]
-    assert embedded.argv == EMBEDDED_BLENDER
+    assert (embedded.argv[0], embedded.argv[-1]) == EMBEDDED_BLENDER
     assert embedded.version >= (4, 2, 0)
 
 

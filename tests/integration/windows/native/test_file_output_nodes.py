@@ -19,6 +19,7 @@ scene = bpy.context.scene
 scene.render.resolution_x = scene.render.resolution_y = 8
 scene.render.engine, scene.cycles.samples, scene.cycles.use_denoising = "CYCLES", 1, False
 scene.render.filepath, scene.frame_end = outputs + "/#", 1
+scene.render.compositor_device = "CPU"  # Wine has no graphics card
 tree = scene.compositing_node_group = bpy.data.node_groups.new("", "CompositorNodeTree")
 tree.interface.new_socket("Image", in_out="OUTPUT", socket_type="NodeSocketColor")
 node = tree.nodes.new("CompositorNodeOutputFile")

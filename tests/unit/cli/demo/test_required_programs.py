@@ -7,6 +7,7 @@ import pytest
 
 from flamenco_p2p.cli import demo
 from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.distribution import blender_wheel
 from flamenco_p2p.library.job_builder import Scene
 from flamenco_p2p.worker.programs import LIBRARIES_DEBIAN, BlenderProgram, FfmpegProgram, Programs
 
@@ -77,6 +78,11 @@ def test_nothing_is_installed_without_root(
 def test_without_blender_the_error_says_how_to_install_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    machine(monkeypatch, Programs(ffmpeg=FFMPEG), root=True)
-    with pytest.raises(Refused, match=r"-m pip install bpy"):
+    machine(
+        monkeypatch,
+        Programs(ffmpeg=FFMPEG, fetchable=blender_wheel.pinned("linux-x86_64")),
+        root=True,
+    )
+    monkeypatch.setattr(blender_wheel, "is_asked_for", lambda: False)
+    with pytest.raises(Refused, match="flamenco-p2p fetch-blender"):
         asyncio.run(demo.programs_for_scene(SCENE))
