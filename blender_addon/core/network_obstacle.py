@@ -22,10 +22,10 @@ def read_obstacle(cluster: Mapping[str, Any]) -> NetworkObstacle | None:
     return _read(raw) if raw else None
 
 
-def read_first_network(cluster: Mapping[str, Any]) -> NetworkObstacle | None:
-    """Return the message about the network that a new node has trusted without asking, if any."""
-    raw = cluster.get("first_network")
-    return _read({**raw, "action": "distrust"}) if raw else None
+def read_trust_question(cluster: Mapping[str, Any]) -> NetworkObstacle | None:
+    """Return the question whether to trust the network on which another node has appeared."""
+    raw = cluster.get("trust_question")
+    return _read({**raw, "action": "answer", "button": "Trust This Network"}) if raw else None
 
 
 def _read(raw: Mapping[str, Any]) -> NetworkObstacle:

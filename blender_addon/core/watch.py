@@ -38,7 +38,7 @@ from .farm_client import FarmClient
 from .find_node import Node, origin, own_node
 from .formatting import current_job
 from .job_types import JobType, load_job_types, read_job_types, save_job_types
-from .network_obstacle import NetworkObstacle, read_first_network, read_obstacle
+from .network_obstacle import NetworkObstacle, read_obstacle, read_trust_question
 from .open_folder import frames_folder
 from .own_node import Setup, read_setup
 from .remedies import main_job
@@ -84,7 +84,7 @@ class View:
     # This notice says whether this machine can be disconnected without holding up its jobs.
     unplugging: Notice = field(default_factory=Notice)
     obstacle: NetworkObstacle | None = None
-    first_network: NetworkObstacle | None = None
+    trust_question: NetworkObstacle | None = None
     is_paused: bool = False
     plans: tuple[Plan, ...] = ()  # Each plan says what one machine does when the queue is done.
     newer_addon: NewerAddon | None = None
@@ -296,7 +296,7 @@ class Watch:
             disconnected=str(cluster.get("disconnected") or ""),
             unplugging=read_unplugging(cluster.get("unplugging") or {}),
             obstacle=read_obstacle(cluster),
-            first_network=read_first_network(cluster),
+            trust_question=read_trust_question(cluster),
             is_paused=bool(cluster.get("paused")),
             plans=read_plans(cluster),
             newer_addon=self._newer_addon,

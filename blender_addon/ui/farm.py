@@ -28,8 +28,8 @@ def draw(layout, width, view):
                 icon, text, details = obstacle_line
                 draw_line(layout, text, icon)
             network_obstacle.draw_action(layout, view.obstacle, details)
-        if view.first_network is not None:
-            network_obstacle.draw_first_network(layout, view.first_network)
+        if view.trust_question is not None:
+            network_obstacle.draw_trust_question(layout, view.trust_question)
         own_node.draw(layout, width, view)
         addon_update.draw(layout, view)
         return

@@ -9,7 +9,6 @@ from .session import session
 from .widgets import DIALOG_WIDTH, close_popups, draw_button, draw_line, show_message
 
 _OPERATORS = {
-    "distrust": "flamenco_p2p.distrust_network",
     "allow": "flamenco_p2p.allow_connections",
     "open-settings": "flamenco_p2p.allow_connections",
 }
@@ -36,11 +35,12 @@ def draw_action(layout, obstacle, details):
         draw_button(layout, "flamenco_p2p.details", obstacle.button, text_in_full=text)
 
 
-def draw_first_network(layout, first):
-    draw_line(layout, first.line, "UNLOCKED")
+def draw_trust_question(layout, question):
+    draw_line(layout, question.line, "QUESTION")
+    draw_line(layout, "Only on your own network: all on it get in", "BLANK1")
     row = layout.row(align=True)
-    draw_action(row, first, first.details)
-    draw_button(row, "flamenco_p2p.keep_network", "It Is Mine", details=first.details)
+    draw_button(row, "flamenco_p2p.accept_network", question.button, details=question.details)
+    draw_button(row, "flamenco_p2p.distrust_network", "Not My Network", details=question.details)
 
 
 def _send(request, outcome):
@@ -94,30 +94,30 @@ class FLAMENCO_P2P_OT_trust_network(WithDetails, bpy.types.Operator):
         return _send(request, "Everybody on that network can use the farm now")
 
 
+class FLAMENCO_P2P_OT_accept_network(WithDetails, bpy.types.Operator):
+    """Let new machines join on this network. Do this only at home or in your studio"""
+
+    bl_idname = "flamenco_p2p.accept_network"
+    bl_label = "Trust This Network"
+
+    def execute(self, _context):
+        if (question := session().watch.view.trust_question) is None:
+            return {"CANCELLED"}
+        request = partial(session().client.trust_networks, question.network_ids)
+        return _send(request, "Everybody on that network can use the farm now")
+
+
 class FLAMENCO_P2P_OT_distrust_network(WithDetails, bpy.types.Operator):
-    """Keep strangers on this network out of the farm. Do this in a hotel or a café"""
+    """Keep strangers on this network out of the farm, and do not ask again here"""
 
     bl_idname = "flamenco_p2p.distrust_network"
-    bl_label = "Stop Trusting"
+    bl_label = "Not My Network"
 
     def execute(self, _context):
-        if (first := session().watch.view.first_network) is None:
+        if (question := session().watch.view.trust_question) is None:
             return {"CANCELLED"}
-        request = partial(session().client.distrust_networks, first.network_ids)
-        return _send(request, "The farm is closed to strangers on that network")
-
-
-class FLAMENCO_P2P_OT_keep_network(WithDetails, bpy.types.Operator):
-    """Keep the farm open on this network. Do this only at home or in your studio"""
-
-    bl_idname = "flamenco_p2p.keep_network"
-    bl_label = "It Is Mine"
-
-    def execute(self, _context):
-        if (first := session().watch.view.first_network) is None:
-            return {"CANCELLED"}
-        request = partial(session().client.trust_networks, first.network_ids)
-        return _send(request, "The farm stays open on that network")
+        request = partial(session().client.distrust_networks, question.network_ids)
+        return _send(request, "The farm stays closed to strangers on that network")
 
 
 class FLAMENCO_P2P_OT_allow_connections(WithDetails, bpy.types.Operator):

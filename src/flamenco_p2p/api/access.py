@@ -32,7 +32,7 @@ from flamenco_p2p.farm.ids import NodeId, parse_id
 from flamenco_p2p.farm.lock import Role
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.routes import ROUTES
-from flamenco_p2p.rules.cluster.network_interfaces import parse_ip, private_network_of
+from flamenco_p2p.rules.cluster.network_interfaces import is_private, parse_ip, private_network_of
 from flamenco_p2p.rules.secrets import without_quotes
 from flamenco_p2p.system.networks import Networks
 from flamenco_p2p.system.tools import runs_on, user_id
@@ -75,7 +75,7 @@ _PROXY_HEADERS: Final = (
 # The system's list of sockets is read this many times, as a line may be missed if the list changes
 # during a read.
 _READINGS: Final = 3
-_IS_OWN_USER: Final[WeakKeyDictionary[asyncio.BaseTransport, bool]] = WeakKeyDictionary()
+_USERS: Final[WeakKeyDictionary[asyncio.BaseTransport, int | None]] = WeakKeyDictionary()
 
 Endpoint = tuple[str, int]
 
@@ -130,7 +130,7 @@ def is_on_same_network(address: str, host: str) -> bool:
     """
     try:
         # The address range that all mesh VPNs share does not count as private here.
-        return parse_ip(host).is_private and private_network_of(host) == private_network_of(address)
+        return is_private(host) and private_network_of(host) == private_network_of(address)
     except ValueError:
         return False
 
@@ -383,10 +383,16 @@ def host_with_zone(transport: asyncio.BaseTransport | None) -> str:
 def is_from_this_machine(request: web.Request) -> bool:
     """Return whether a request comes from this machine, at whichever of its addresses."""
     # Only other nodes connect with TLS.
-    if request.remote is None or request.transport is None or request.secure:
+    if request.secure:
         return False
     if (caller := caller_of(request)).checked and caller.role is not Role.MACHINE:
         return False  # The caller has come by an access link or through a proxy.
+    return is_local_connection(request)
+
+
+def is_local_connection(request: web.Request) -> bool:
+    if request.remote is None or request.transport is None:
+        return False
     own_end = request.transport.get_extra_info("sockname")
     return parse_ip(request.remote).is_loopback or own_end[0] == request.remote
 
@@ -432,19 +438,33 @@ async def is_own_user(request: web.Request) -> bool:
     reveals them. On Linux, the system names the user at the other end of a connection, which also
     reveals the proxies without such a header. On other systems, the answer is True.
     """
-    if (transport := request.transport) is None:
+    if request.transport is None:
         return False
-    if not runs_on("linux"):
-        return True
-    if transport not in _IS_OWN_USER:
+    return not runs_on("linux") or await _user_of(request.transport) == user_id()
+
+
+async def is_other_service(request: web.Request) -> bool:
+    """Return whether a local connection is from a program that no logged-in person runs.
+
+    Such a program may hand over callers from elsewhere, as Tailscale does without a tunnel device.
+    """
+    if request.transport is None or await is_own_user(request):
+        return False
+    user = await _user_of(request.transport)
+    # Services run as root, whether or not an administrator is logged in.
+    return not user or not await asyncio.to_thread(Path("/run/user", str(user)).is_dir)
+
+
+async def _user_of(transport: asyncio.BaseTransport) -> int | None:
+    if transport not in _USERS:
         client, server = (transport.get_extra_info(end)[:2] for end in ("peername", "sockname"))
-        is_own = await asyncio.to_thread(_is_own_socket, client, server)
-        _IS_OWN_USER[transport] = is_own and not transport.is_closing()
-    return _IS_OWN_USER[transport]
+        user = await asyncio.to_thread(_user_of_socket, client, server)
+        _USERS[transport] = None if transport.is_closing() else user
+    return _USERS[transport]
 
 
-def _is_own_socket(client: Endpoint, server: Endpoint) -> bool:
-    """Return whether the client's end of a connection belongs to this user. Blocks."""
+def _user_of_socket(client: Endpoint, server: Endpoint) -> int | None:
+    """Return the id of the user who has the client's end of a connection. Blocks."""
     lists_sockets = False
     for table in ("tcp", "tcp6") * _READINGS:
         wanted = _as_listed(client, table), _as_listed(server, table)
@@ -454,9 +474,9 @@ def _is_own_socket(client: Endpoint, server: Endpoint) -> bool:
                 _, own, other, _, _, _, _, user, _, inode, *_ = line.split()
                 # A closed socket has the inode 0, and is listed as if it were root's.
                 if (own, other) == wanted and inode != "0":
-                    return int(user) == user_id()
+                    return int(user)
     # Some sandboxes list no sockets at all. There, the caller is assumed to be this user.
-    return not lists_sockets
+    return None if lists_sockets else user_id()
 
 
 def _as_listed(end: Endpoint, table: str) -> str:

@@ -206,7 +206,7 @@ class _StateStream:
         nodes = [structs.replace(node, applied=0, lag=0, seen_s=None) for node in cluster.nodes]
         strangers = [stranger.farm for stranger in cluster.strangers]
         notices = cluster.notes, cluster.disconnected, cluster.unplugging
-        trust = cluster.obstacle, cluster.first_network
+        trust = cluster.obstacle, cluster.trust_question
         modes = cluster.has_provider, cluster.locked, cluster.addon_is_gone
         state = summary, nodes, cluster.voters, strangers, notices, trust, modes
         if state == self._last_sent and now_s - self._sent_s < CLUSTER_REFRESH_S:

@@ -23,6 +23,8 @@ from flamenco_p2p.api.access import (
     has_valid_token,
     host_with_zone,
     is_from_this_machine,
+    is_local_connection,
+    is_other_service,
     is_own_user,
     is_proxied,
 )
@@ -110,12 +112,9 @@ class Gate:
         is_here = is_from_this_machine(request) and not is_proxied(request)
         # Even an open farm identifies callers, as it may be locked while the request runs.
         if not connector.locked:
-            # Whoever locks the farm gets an access link, except for this node's own user. So this
-            # request must tell that user from other users of this machine.
-            if is_here and request.match_info.route.name == "lockFarm":
-                is_here = await is_own_user(request)
-            if is_here or has_token:
+            if has_token or (is_here and await is_own_user(request)):
                 return Caller(role=Role.MACHINE, key=key)
+            await self._refuse_handed_over(request)
             return Caller(key=key, checked=self._is_stranger(request, key))
         if key and connector.admits(key):
             if FORWARDED in headers:
@@ -134,6 +133,19 @@ class Gate:
         if transport is not None and transport not in self._hosts:
             self._hosts[transport] = host = host_with_zone(transport)
             await self._lock.connector.policy.look_before_meeting(host)
+
+    async def _refuse_handed_over(self, request: web.Request) -> None:
+        """Raise `NotAllowed` for a caller who may only seem to be on this machine."""
+        if not is_local_connection(request) or not await is_other_service(request):
+            return
+        address, farm = request.remote or "", self._farm
+        if farm.cluster.networks.is_safe(address) or farm.manager.settings.allows_caller(address):
+            return
+        raise NotAllowed(
+            f"Another account of this machine calls from {address}, as a VPN or a proxy would.",
+            remedy="Use the machine's address on a trusted network. Or let everybody in who comes "
+            f"this way: add {address} to “Allowed networks” in the page's Settings.",
+        )
 
     def _is_stranger(self, request: web.Request, key: bytes) -> bool:
         host = self._hosts.get(request.transport) if request.transport else request.remote

@@ -19,7 +19,7 @@ from flamenco_p2p.config import parse_host
 from flamenco_p2p.farm.cluster import ForeignFarmView, NodeView, Unplugging
 from flamenco_p2p.farm.ids import FarmId, NodeId, RequestId, format_id, parse_id
 from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
-from flamenco_p2p.rules.network_obstacles import for_first_networks, for_foreign_networks
+from flamenco_p2p.rules.network_obstacles import for_foreign_networks, trust_question
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.errors import connection_error_text
 from flamenco_p2p.wire import farm_info as wire
@@ -70,10 +70,11 @@ def render_cluster(request: web.Request) -> wire.Cluster:
     )
     problems = (failure_for(request, one) for one in farm.problems())
     awaited = [failure_for(request, one) for one in farm.missing_nodes.absences]
-    obstacle = first_network = None
+    obstacle = question = None
     if is_from_this_machine(request):
-        obstacle = farm.firewall.look() or for_foreign_networks(view.foreign_networks)
-        first_network = for_first_networks(view.first_networks)
+        question = None if view.neighbour is None else trust_question(view.neighbour)
+        away = () if question else view.away_networks
+        obstacle = farm.firewall.look() or for_foreign_networks(away)
     return wire.Cluster(
         farm=farm.manager.settings.now.manager_name or view.farm,
         farm_id=None if view.farm_id is None else format_id(view.farm_id),
@@ -105,7 +106,7 @@ def render_cluster(request: web.Request) -> wire.Cluster:
         has_provider=farm.manager.settings.has_provider,
         paused=farm.manager.settings.now.is_paused,
         obstacle=obstacle,
-        first_network=first_network,
+        trust_question=question,
         addon_is_gone=farm.removal.is_asking and is_from_this_machine(request),
         now=rfc3339(clock.now_ms()),
     )

@@ -8,9 +8,7 @@ from aiohttp.typedefs import Handler
 
 from flamenco_p2p import routes
 from flamenco_p2p.api.request_context import FARM, Farm, context_of, read_record
-from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.ids import RequestId
-from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.system import networks
 from flamenco_p2p.wire import farm_info as wire
@@ -35,14 +33,13 @@ async def choice_middleware(request: web.Request, handler: Handler) -> web.Strea
 
 
 async def distrust_networks(farm: Farm, body: wire.HomeNetworks, key: RequestId) -> None:
-    if DIRECT_LINK in body.fingerprints:
-        raise Refused("A cable without a router is always trusted.", remedy="Lock the farm.")
     await farm.manager.job_control.distrust_networks(body.fingerprints, key)
 
 
 async def fetch_networks(farm: Farm) -> wire.Networks:
     known = farm.cluster.networks
     await known.look()
+    public = {link.network_id for link in known.nearby.links() if link.is_public}
 
     def render(interface: Interface, network_id: str) -> wire.Network:
         return wire.Network(
@@ -51,7 +48,7 @@ async def fetch_networks(farm: Farm) -> wire.Networks:
             network=str(interface.network),
             fingerprint=network_id,
             is_trusted=known.trusts(network_id),
-            can_close=network_id != DIRECT_LINK and known.may_close(interface),
+            is_public=network_id in public,
         )
 
     tunnels = (link for link in known.nearby.links() if link.interface.is_tunnel)

@@ -134,9 +134,10 @@ def home(*, adapter: str | None, undo: bool) -> None:
     """Trust this machine's networks, so that everybody on them can use the farm.
 
     On other networks, an open farm is closed to all but its own machines, and no new machine joins.
-    The network on which the farm was created is trusted already. Never trust a public Wi-Fi.
+    A desktop trusts its first wired network by itself. Never trust a public Wi-Fi.
 
-    ADAPTER chooses one network, such as eth0 or Wi-Fi. A VPN is trusted only if you name it.
+    ADAPTER chooses one network, such as eth0 or Wi-Fi. A VPN is trusted only if you name it, and so
+    is a public subnet if the machine has a private network, too.
     """
     found = call(routes.FETCH_NETWORKS)
     chosen = _chosen_networks(found, adapter, undo=undo)
@@ -151,7 +152,9 @@ def home(*, adapter: str | None, undo: bool) -> None:
         print_line("The farm is closed to strangers there. Machines that have joined stay in it.")
         return
     print_line("Unless the farm is locked, everybody there can use it.")
-    for vpn in (one for one in found.vpns if one.can_close and not (adapter or one.is_trusted)):
+    if any(one.is_public for one in chosen):
+        print_line("These addresses are public, so that includes strangers. Lock the farm.")
+    for vpn in (one for one in found.vpns if not (adapter or one.is_trusted)):
         print_line(f"The VPN {vpn.interface} stays closed to strangers.")
 
 
@@ -159,16 +162,12 @@ def _chosen_networks(found: Networks, adapter: str | None, *, undo: bool) -> lis
     everything = [*found.networks, *found.vpns]
     if not everything:
         raise Refused("This node has no network.", remedy="Connect it to one, then try again.")
-    chosen = everything if undo else list(found.networks)
+    private = [one for one in found.networks if not one.is_public]
+    chosen = everything if undo else private or list(found.networks)
     if adapter is not None:
         chosen = [one for one in everything if one.interface.casefold() == adapter.casefold()]
     if not chosen:
         names = ", ".join(dict.fromkeys(one.interface for one in everything))
         missing = f"no adapter “{adapter}”" if adapter else "no network but a VPN"
         raise Refused(f"This machine has {missing}.", remedy=f"Name one of these: {names}.")
-    if undo and not (chosen := [one for one in chosen if one.can_close]):
-        raise Refused(
-            "The node never closes there: it is a server, or on a cable without a router.",
-            remedy="To keep strangers out, lock the farm with `flamenco-p2p lock`.",
-        )
     return chosen

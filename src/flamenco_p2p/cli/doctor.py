@@ -121,7 +121,7 @@ async def collect_facts(target: TargetNode, *, farm_only: bool) -> DoctorFacts:
             facts = await probe_peers(await query_own_node(url) or cluster, facts, responders)
         facts = replace(facts, failing_workers=await _failing_workers(url))
         if not cluster.locked:
-            facts = await _with_vpns(facts, url)
+            facts = await _with_networks(facts, url)
     sensor = PresenceSensor()
     try:
         facts = replace(facts, presence=await sensor.look(()))
@@ -137,14 +137,17 @@ async def collect_facts(target: TargetNode, *, farm_only: bool) -> DoctorFacts:
     )
 
 
-async def _with_vpns(facts: DoctorFacts, url: str) -> DoctorFacts:
+async def _with_networks(facts: DoctorFacts, url: str) -> DoctorFacts:
     async with FarmClient(url) as farm:
         answer = await _answer_or_error(farm.call(routes.FETCH_NETWORKS))
-    vpns = [] if isinstance(answer, _NoAnswer) else [one for one in answer.vpns if one.can_close]
+    if isinstance(answer, _NoAnswer):
+        return facts
+    public = (one for one in answer.networks if one.is_public)
     return replace(
         facts,
-        open_vpns=tuple(one.interface for one in vpns if one.is_trusted),
-        closed_vpns=tuple(one.interface for one in vpns if not one.is_trusted),
+        open_vpns=tuple(one.interface for one in answer.vpns if one.is_trusted),
+        closed_vpns=tuple(one.interface for one in answer.vpns if not one.is_trusted),
+        open_subnets=tuple(one.network for one in public if one.is_trusted),
     )
 
 
@@ -335,7 +338,7 @@ async def probe_peers(
             unreachable_addresses=unreachable.result(),
             notes=cluster.notes,
             obstacle=cluster.obstacle,
-            first_network=cluster.first_network,
+            trust_question=cluster.trust_question,
             hanging_drives=cluster.hanging_drives,
             foreign_nodes=tuple(each.node_name for each in cluster.strangers),
             connects_to_all=len(cluster.nodes) < FULL_MESH_BELOW_NODES

@@ -89,7 +89,7 @@ def status() -> None:
     """Show the farm's jobs, machines and problems."""
     farm = as_result(call_farm(_collect_status), _Status)
     # The own network comes first, before other lines seem to blame the other machines.
-    if (notice := farm.cluster.obstacle or farm.cluster.first_network) is not None:
+    if (notice := farm.cluster.trust_question or farm.cluster.obstacle) is not None:
         print_lines(*f"{notice.details} {notice.remedy}".splitlines())
     print_lines(farm.cluster.disconnected, f"{farm.cluster.farm}: {farm.headline or farm.status}")
     ended = {str(word): farm.jobs.get(status, 0) for status, word in _ENDED.items()}

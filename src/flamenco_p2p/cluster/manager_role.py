@@ -107,7 +107,7 @@ class LeaderDuties:
         async with self._founding:  # `run` and the manager's start may both get here.
             if self._membership.farms:
                 return
-            network_ids = await self._membership.networks.trust_for_new_farm()
+            network_ids = await self._membership.networks.for_new_farm()
             farm = FarmId(clock.fresh_request_id())
             await self._replica.propose(CreateFarm(farm=farm, name=self._membership.config.farm))
             for network_id in sorted(network_ids):

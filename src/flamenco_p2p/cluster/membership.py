@@ -15,6 +15,7 @@ from flamenco_p2p.client.lines import NetworkPolicy
 from flamenco_p2p.cluster.lock.state import LockState
 from flamenco_p2p.cluster.network.addresses import AddressBook, normalize_ip
 from flamenco_p2p.cluster.network.connection import Connection
+from flamenco_p2p.cluster.network.neighbours import Neighbours
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.cluster.network.trusted_networks import FRESH_S, Answer, TrustedNetworks
 from flamenco_p2p.cluster.replication.replica import Replica
@@ -42,8 +43,8 @@ MAX_TOLD = 4
 REFUSAL_VALID_S = 5.0
 # A disconnected temporary node is remembered this long, which is longer than a handshake takes.
 TEMPORARY_KEPT_S = 10.0
-# A machine in a VPN that a person has named may connect for this long, as the person may take a
-# while to accept the other farm.
+# A machine that a person has named may connect for this long, as the person may take a while to
+# accept the other farm.
 NAMED_HOST_S = 600.0
 
 # Version 0.1.0 wrote this file before it deleted its data, to find its farm again.
@@ -78,7 +79,8 @@ class Membership(NetworkPolicy):
         self.address_book = AddressBook(self.folder, self.node)
         self.lock = LockState(self.folder, self.node, self.replica.reads, lambda: self.farms)
         self._refused: dict[NodeId, float] = {}
-        self.networks = TrustedNetworks(self.config, self.folder, self._answers)
+        self.networks = TrustedNetworks(self.config.host, self.folder, self._answers)
+        self.neighbours = Neighbours(self.networks, lambda node: node in {self.node, *self.nodes})
         # The keys are IP addresses that a person has named.
         self._named_until_s: dict[str, float] = {}
         self.networks.listen(self._on_networks_changed)
@@ -125,19 +127,21 @@ class Membership(NetworkPolicy):
         self._report_farm_identity()
         self.transport.retry_rejected()  # Nodes that were rejected may belong to this farm now.
 
-    async def load_networks(self, *, is_new: bool) -> None:
-        hosts = {host for node in self.nodes for host in self.address_book.reached_hosts(node)}
-        await self.networks.load(is_new=is_new, answered_at=hosts)
-
     def _answers(self) -> list[Answer]:
-        """Return the direct connections with members, as evidence of where this machine is.
+        """Return the direct connections, as evidence of where this machine is.
 
         On a foreign network, a member has had to prove its key to get such a connection.
         """
         return [
-            Answer(one.own_host, one.address.host, one.heard_s)
+            Answer(
+                one.own_host,
+                one.address.host,
+                one.heard_s,
+                confirms=self.is_member(one.node) and not one.peer_greeting.can_travel,
+                is_named=self._is_named(one.address.host) and not self.is_member(one.node),
+            )
             for one in self.transport.peers.all_connections()
-            if self.is_member(one.node) and not one.relayed
+            if not one.relayed
         ]
 
     def record_farm_left(self) -> None:
@@ -225,6 +229,7 @@ class Membership(NetworkPolicy):
             manager_key=self._manager_key,
             addresses=self._addresses,
             calls_back=True,
+            can_travel=self.networks.hosting.can_travel,
         )
 
     def introduce_manager(self) -> None:
@@ -287,7 +292,11 @@ class Membership(NetworkPolicy):
 
     def _is_trusted(self, address: str) -> bool:
         """Return whether new nodes may join from this IP address."""
-        return self.networks.trusts(self.networks.nearby.network_id_for(address))
+        network_id = self.networks.nearby.network_id_for(address)
+        return self.networks.trusts(network_id) or self._is_named(address)
+
+    def _is_named(self, host: str) -> bool:
+        return clock.steady_s() < self._named_until_s.get(host, -math.inf)
 
     async def look_before_meeting(self, host: str) -> None:
         # While a peer is heard at `host`, this machine is still on the same network, so its
@@ -302,18 +311,19 @@ class Membership(NetworkPolicy):
             return False
         if self.allows_caller(host) and not self.networks.may_be_guest(host):
             return False
-        is_named = clock.steady_s() < self._named_until_s.get(host, -math.inf)
-        return not (self.is_key_of_member(key) or (is_named and self.networks.is_in_vpn(host)))
+        # Only nodes have keys, so the named machine's other programs stay out.
+        return not (self.is_key_of_member(key) or (key and self._is_named(host)))
 
     def is_key_of_member(self, key: bytes) -> bool:
         return bool(key) and any(key == known for _, known in self.nodes.values())
 
     def on_named_host(self, host: str) -> None:
-        """Let a new node talk for a while with the machine in a VPN that a person has named.
+        """Let a new node talk for a while with the machine that a person has named.
 
         A new node knows no member's key yet, so it would take that machine for a stranger.
         """
-        if self.joining.locked() or _farm_card(self.greeting()).may_change_farm:
+        is_new = self.nodes.keys() <= {self.node} or _farm_card(self.greeting()).may_change_farm
+        if self.joining.locked() or is_new:
             self._named_until_s[host] = clock.steady_s() + NAMED_HOST_S
 
     def on_peer(self, peer: Connection, *, up: bool) -> None:
@@ -426,6 +436,7 @@ class Membership(NetworkPolicy):
         address = Address(sighting.host, sighting.port)
         self.address_book.record_announced(sighting.node, sighting.name, address)
         self.transport.add_address(sighting.node, *address, heard=True)
+        self.neighbours.on_announced(sighting.node, address)
 
     def forget_temporary_nodes(self) -> None:
         connected, before_s = self.transport.connected(), clock.steady_s() - TEMPORARY_KEPT_S

@@ -125,7 +125,7 @@ class ClusterService:
         self.replica.bus.subscribe(self.lock.on_event)
         await self.membership.load()
         await self.lock.load()
-        await self.membership.load_networks(is_new=self._started_empty)
+        await self.membership.networks.load()
 
     async def close(self) -> None:
         await self.reads.close()
@@ -153,7 +153,9 @@ class ClusterService:
             self.leader_duties, self._snapshot_schedule, self.consistency_check, self.data_loss,
         )  # fmt: skip
         role = self.leader_duties.run_manager(manager_role)
-        async with background(*(part.run() for part in parts), role, *self._discovery_tasks()):
+        neighbours = self.membership.neighbours.run(is_locked=lambda: self.lock.connector.locked)
+        runs = (*(part.run() for part in parts), role, neighbours, *self._discovery_tasks())
+        async with background(*runs):
             yield
             await self.departure.leave(LEAVE_TIMEOUT_S)
             await self._snapshot_schedule.make_final_backup()

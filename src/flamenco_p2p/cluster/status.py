@@ -244,7 +244,6 @@ class ClusterStatus:
         reports = {peer.peer_can_dial for peer in peers} - {None}
         absences = tuple(self._absences(nodes))
         is_open = not self._membership.lock.connector.locked
-        unasked = self.networks.trusted_unasked(is_unused=replica.unused)
         return ClusterView(
             farm=self._membership.farm_name,
             farm_id=next(iter(self._membership.farms), None),
@@ -264,7 +263,8 @@ class ClusterStatus:
             refused=tuple(self._refused_members()),
             announced=config.discovery and not config.solo,
             foreign_networks=self.networks.foreign if is_open else (),
-            first_networks=unasked if is_open else (),
+            away_networks=self.networks.away_from_home() if is_open else (),
+            neighbour=self._membership.neighbours.first() if is_open else None,
             is_reachable=any(reports) if reports else None,
         )
 

@@ -103,6 +103,15 @@ class NearbyNetwork(Struct, frozen=True):
     network: str
     network_id: str
     is_ambiguous: bool = False  # only its addresses tell it from others
+    is_public: bool = False
+
+
+class Neighbour(Struct, frozen=True):
+    """A node on a network that is not trusted. `name`: "" if it tells strangers none."""
+
+    name: str
+    address: str
+    network: NearbyNetwork
 
 
 class ClusterView(Struct, frozen=True, kw_only=True):
@@ -114,7 +123,8 @@ class ClusterView(Struct, frozen=True, kw_only=True):
     `absences`: those that only follow from machines being away, and ask nothing of anybody.
     `announced`: new machines on its network find this node. `is_reachable`: a connected node can
     dial this one; None if none has told. An open farm is closed on the `foreign_networks`.
-    `first_networks`: those that the node has trusted by itself, and that may be a café's.
+    `away_networks`: those of them that people are told of. `neighbour`: a node that could join if
+    a person trusted its network.
     """
 
     farm: str
@@ -135,7 +145,8 @@ class ClusterView(Struct, frozen=True, kw_only=True):
     refused: tuple[RefusedMember, ...] = ()
     announced: bool = True
     foreign_networks: tuple[NearbyNetwork, ...] = ()
-    first_networks: tuple[NearbyNetwork, ...] = ()
+    away_networks: tuple[NearbyNetwork, ...] = ()
+    neighbour: Neighbour | None = None
     is_reachable: bool | None = None
 
 

@@ -24,15 +24,14 @@ class NetworkObstacle(Struct, frozen=True, kw_only=True):
     fingerprints: tuple[str, ...] = ()
 
 
-class FirstNetwork(Struct, frozen=True, kw_only=True):
-    """Names the network that a new node has trusted by itself: in a `line`, and in `details`.
+class TrustQuestion(Struct, frozen=True, kw_only=True):
+    """Asks whether to trust the network of another node: in a `line`, and in `details`.
 
-    The `button` sends the `fingerprints` to `distrustNetworks`. Sending them to `addHomes` keeps
-    the trust, and ends the question. `remedy` says both in words.
+    The answer sends the `fingerprints` to `addHomes` or to `distrustNetworks`. `remedy` names the
+    commands for both.
     """
 
     line: str
     details: str
     remedy: str
-    button: str
     fingerprints: tuple[str, ...]

@@ -25,7 +25,7 @@ from flamenco_p2p.farm.devices import (
     describe_eevee,
     feature_names,
 )
-from flamenco_p2p.farm.network_obstacle import FirstNetwork, NetworkObstacle
+from flamenco_p2p.farm.network_obstacle import NetworkObstacle, TrustQuestion
 from flamenco_p2p.farm.software import NOEXEC_REMEDY
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.rules.firewalls.macos import FIRST_THAT_ASKS
@@ -80,7 +80,7 @@ class OwnNode(Struct, frozen=True, kw_only=True):
     connects_to_all: bool = True  # This is false for most nodes of a large farm.
     foreign_nodes: tuple[str, ...] = ()  # The names of nearby nodes of other farms.
     obstacle: NetworkObstacle | None = None
-    first_network: FirstNetwork | None = None
+    trust_question: TrustQuestion | None = None
 
 
 class OtherNode(Struct, frozen=True, kw_only=True):
@@ -141,6 +141,7 @@ class DoctorFacts(Struct, frozen=True, kw_only=True):
     macos: int = 0  # The major version of macOS, or 0 on other systems.
     failing_workers: tuple[FailingWorker, ...] = ()
     # The adapter names of the VPNs in which the farm is open; empty in a locked farm.
+    open_subnets: tuple[str, ...] = ()  # The trusted networks that have public addresses.
     open_vpns: tuple[str, ...] = ()
     closed_vpns: tuple[str, ...] = ()
     own_node: OwnNode | None = None
@@ -155,7 +156,7 @@ class DoctorFacts(Struct, frozen=True, kw_only=True):
 
 def run_checks(facts: DoctorFacts) -> tuple[Finding, ...]:
     checks = (
-        _check_node, _check_vpns, _check_disk, _check_rendering, _check_failing_workers,
+        _check_node, _check_trust, _check_disk, _check_rendering, _check_failing_workers,
         _check_presence, _check_sleep, _check_local_network, _check_single_node, _check_interfaces,
         _check_ignored_interfaces, _check_multicast, _check_broadcast, _check_firewall,
         _check_own_port, _check_client_isolation, _check_outgoing_connections,
@@ -186,8 +187,8 @@ def _check_node(facts: DoctorFacts) -> Iterator[Finding]:
         )  # fmt: skip
     if own.obstacle is not None and own.obstacle.code == network.FOREIGN_NETWORK:
         yield Finding("trust", "ok", own.obstacle.details, own.obstacle.remedy)
-    if (first := own.first_network) is not None:
-        yield Finding("trust", "ok", first.details, first.remedy)
+    if (question := own.trust_question) is not None:
+        yield Finding("trust", "ok", question.details, question.remedy)
     for note in own.notes:
         hangs = note in own.hanging_drives
         yield Finding("drive", "problem", note) if hangs else Finding("farm", "warning", note)
@@ -202,7 +203,15 @@ def _check_node(facts: DoctorFacts) -> Iterator[Finding]:
         )  # fmt: skip
 
 
-def _check_vpns(facts: DoctorFacts) -> Iterator[Finding]:
+def _check_trust(facts: DoctorFacts) -> Iterator[Finding]:
+    for subnet in facts.open_subnets:
+        yield Finding(
+            "trust", "warning",
+            f"Everybody in the public subnet {subnet} can see the jobs, and run programs on your "
+            "machines.",
+            "Press “Stop trusting” under Settings or run `flamenco-p2p home --undo`, or lock the "
+            "farm.",
+        )  # fmt: skip
     for vpn in facts.open_vpns:
         yield Finding(
             "trust", "warning",

@@ -5,8 +5,8 @@ from typing import Final
 
 from flamenco_p2p.common.notices import Notice, network, words
 from flamenco_p2p.common.text import join_names
-from flamenco_p2p.farm.cluster import NearbyNetwork
-from flamenco_p2p.farm.network_obstacle import FirstNetwork, NetworkObstacle, ObstacleAction
+from flamenco_p2p.farm.cluster import NearbyNetwork, Neighbour
+from flamenco_p2p.farm.network_obstacle import NetworkObstacle, ObstacleAction, TrustQuestion
 from flamenco_p2p.rules.firewalls.state import Firewall
 
 _BUTTONS: Final[dict[ObstacleAction, str]] = {
@@ -28,20 +28,17 @@ def for_foreign_networks(foreign: Sequence[NearbyNetwork]) -> NetworkObstacle | 
     return _obstacle(_about(network.FOREIGN_NETWORK, offered), "trust", _network_ids(offered))
 
 
-def for_first_networks(first: Sequence[NearbyNetwork]) -> FirstNetwork | None:
-    """Return the offer to stop trusting the networks that a node has trusted by itself.
-
-    It names all of them, so that one click closes a laptop that was installed in a café.
-    """
-    if not first:
-        return None
-    said = words(_about(network.FIRST_NETWORK, first))
-    return FirstNetwork(
-        line=said.line,
-        details=said.details,
-        remedy=said.remedy,
-        button="Stop trusting",
-        fingerprints=_network_ids(first),
+def trust_question(neighbour: Neighbour) -> TrustQuestion:
+    name, address, on = neighbour.name, neighbour.address, neighbour.network
+    values: dict[str, str | int | float | bool] = {
+        "short": f"“{name}”" if name else address,
+        "machine": f"“{name}” at {address}" if name else f"The machine at {address}",
+        "adapter": on.interface,
+        "word": f'"{on.interface}"' if " " in on.interface else on.interface,
+    }
+    said = words(Notice(network.TRUST_QUESTION, values))
+    return TrustQuestion(
+        line=said.line, details=said.details, remedy=said.remedy, fingerprints=(on.network_id,)
     )
 
 
@@ -49,6 +46,8 @@ def _about(code: str, networks: Sequence[NearbyNetwork]) -> Notice:
     names = join_names([f"{one.network} ({one.interface})" for one in networks])
     adapters = join_names([*dict.fromkeys(one.interface for one in networks)])
     why = network.AMBIGUOUS_NETWORK if any(one.is_ambiguous for one in networks) else ""
+    if any(one.is_public for one in networks):
+        why = network.PUBLIC_SUBNET
     return Notice(code, {"networks": names, "adapter": adapters, "why": why})
 
 

@@ -1,9 +1,12 @@
 """Ask the system which network adapters are Wi-Fi cards or tunnels."""
 
+import struct
+import sys
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
+from typing import Final
 
 from flamenco_p2p.rules.cluster import media as tables
 from flamenco_p2p.rules.cluster.media import Medium
@@ -11,6 +14,10 @@ from flamenco_p2p.rules.cluster.routers import windows_interfaces
 from flamenco_p2p.system import hosting
 from flamenco_p2p.system.routers import windows_table
 from flamenco_p2p.system.tools import answer_of, runs_on
+
+# These are the size of Windows' MIB_IF_ROW2, and the places of its index and its flags.
+_ROW_BYTES, _INDEX_AT, _FLAGS_AT = 1352, 8, 1152
+_CONNECTOR_PRESENT: Final = 0b100
 
 
 def find_media(names: Mapping[str, str]) -> Mapping[str, Medium]:
@@ -29,9 +36,24 @@ def _ask_system(names: frozenset[tuple[str, str]]) -> dict[str, Medium]:
         return {name: medium for _, name in names if (medium := _on_linux(name))}
     if runs_on("win32"):
         indices = windows_interfaces(windows_table("GetIpAddrTable"), dict(names))
-        return tables.windows_media(windows_table("GetIfTable"), indices)
+        without_socket = set(filter(_lacks_socket, indices))
+        return tables.windows_media(windows_table("GetIfTable"), indices, without_socket)
+    ports = answer_of("networksetup", "-listallhardwareports")
     taps = {name: Medium.TUNNEL for _, name in names if name.startswith("tap")}
-    return taps | tables.macos_media(answer_of("networksetup", "-listallhardwareports"))
+    return tables.macos_media(ports, (name for _, name in names)) | taps
+
+
+def _lacks_socket(index: int) -> bool:
+    """Return whether Windows says that no cable can be plugged into an interface."""
+    is_lacking = False
+    if sys.platform == "win32":
+        import ctypes
+
+        row = ctypes.create_string_buffer(_ROW_BYTES)
+        struct.pack_into("<I", row, _INDEX_AT, index)
+        has_answered = ctypes.windll.iphlpapi.GetIfEntry2(row) == 0
+        is_lacking = has_answered and not row.raw[_FLAGS_AT] & _CONNECTOR_PRESENT
+    return is_lacking
 
 
 def _on_linux(name: str) -> Medium | None:
@@ -41,5 +63,4 @@ def _on_linux(name: str) -> Medium | None:
     if not (card / "tun_flags").exists():
         return None
     # A container without root gets its whole network through such a device.
-    is_uplink = hosting.uses_container_network() and not hosting.sees_network_card()
-    return None if is_uplink else Medium.TUNNEL
+    return None if hosting.has_container_network() else Medium.TUNNEL

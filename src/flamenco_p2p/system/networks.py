@@ -14,9 +14,8 @@ from msgspec import Struct, structs
 from flamenco_p2p import clock
 from flamenco_p2p.rules.cluster import network_interfaces as rules
 from flamenco_p2p.rules.cluster.media import medium_of
-from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
-from flamenco_p2p.rules.cluster.network_trust import Adapter, Link, describe_adapters
+from flamenco_p2p.rules.cluster.network_links import DIRECT_LINK, Adapter, Link, describe_adapters
 from flamenco_p2p.rules.cluster.routers import Router
 from flamenco_p2p.system.media import find_media
 from flamenco_p2p.system.routers import find_routers
@@ -145,19 +144,10 @@ class NearbyNetworks(Struct, frozen=True):
         """Return all links but those of VPNs."""
         return [link for link in self.links() if not link.interface.is_tunnel]
 
-    def is_on_card(self, own_address: str) -> bool:
-        """Return whether an address of this machine is known, and in no VPN."""
-        is_known = any(own_address in adapter.addresses for adapter in self.adapters)
-        return is_known and own_address not in self.tunnels
-
     def addresses(self) -> tuple[str, ...]:
         """Return the IP addresses at which other machines may reach this one."""
         near = (each.address for each, _ in self.seen if not each.loopback)
         return tuple(dict.fromkeys((*near, *sorted(one for one in self.tunnels if ":" not in one))))
-
-    def network_ids(self) -> frozenset[str]:
-        """Return the network ids of all networks; all direct links have the same one."""
-        return frozenset(network_id for _, network_id in self.seen)
 
     def network_id_for(self, host: str) -> str | None:
         """Return the network id of an IP address's network; this machine is a direct link."""
@@ -184,11 +174,12 @@ def find_nearby_networks(host: str = "", silent: Set[Router] = frozenset()) -> N
         routers = None
     adapters = describe_adapters(outside, routers)
     links = {link.interface: link.network_id for one in adapters for link in one.links}
-    seen = {each: links.get(each, DIRECT_LINK) for each in selected}
+    # A further address of a card is in the network by which that card is known.
+    cards = {each.adapter: network_id for each, network_id in links.items()}
+    seen = {each: links.get(each) or cards.get(each.adapter, DIRECT_LINK) for each in selected}
     if host in rules.ALL_INTERFACES:  # people must be able to trust every network with a router
-        seen |= {
-            each: name for each, name in links.items() if name != DIRECT_LINK and not each.is_tunnel
-        }
+        routed = (link for one in adapters for link in one.links if link.has_router)
+        seen |= {link.interface: link.network_id for link in routed}
     unanswered = frozenset(one for one, hardware in (routers or {}).items() if not hardware)
     return NearbyNetworks(tuple(seen.items()), tunnels, adapters, unanswered)
 

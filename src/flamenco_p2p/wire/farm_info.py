@@ -8,7 +8,7 @@ from flamenco_p2p.farm import journal as farm
 from flamenco_p2p.farm.cluster import NodeRole, RefusedMember, Unplugging
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.job_reports import JobState
-from flamenco_p2p.farm.network_obstacle import FirstNetwork, NetworkObstacle
+from flamenco_p2p.farm.network_obstacle import NetworkObstacle, TrustQuestion
 from flamenco_p2p.farm.power import NO_PLAN, PowerPlan
 from flamenco_p2p.farm.statuses import FarmStatus
 from flamenco_p2p.wire.json import Timestamp, rfc3339
@@ -121,8 +121,8 @@ class Cluster(Struct, frozen=True, kw_only=True):
     `refused`: members of an open farm that call from a network which is not allowed.
     `has_provider`: the farm asks for machines when tasks wait. `paused`: no job gets machines.
     `obstacle`: a firewall, a missing permission or a network that is not trusted; null for callers
-    on other machines. `first_network`: a network that this node has trusted by itself, and that may
-    be a café's; likewise. `addon_is_gone`: this node came with the add-on, no Blender has that any
+    on other machines. `trust_question`: another node is on a network that nobody has decided on
+    yet; likewise. `addon_is_gone`: this node came with the add-on, no Blender has that any
     more, and its user has not said whether it stays; false for callers on other machines.
     """
 
@@ -152,7 +152,7 @@ class Cluster(Struct, frozen=True, kw_only=True):
     has_provider: bool = False
     paused: bool = False
     obstacle: NetworkObstacle | None = None
-    first_network: FirstNetwork | None = None
+    trust_question: TrustQuestion | None = None
     addon_is_gone: bool = False
     now: Timestamp
 
@@ -201,7 +201,7 @@ class HomeNetworks(Struct, frozen=True, kw_only=True):
 class Network(Struct, frozen=True, kw_only=True):
     """A network of the answering node. `fingerprint`: how the farm recognises the network.
 
-    `can_close`: this node refuses strangers there if the network is not trusted.
+    `is_public`: its addresses are public ones, so its other machines are likely strangers'.
     """
 
     interface: str
@@ -209,7 +209,7 @@ class Network(Struct, frozen=True, kw_only=True):
     network: str
     fingerprint: str
     is_trusted: bool = False
-    can_close: bool = False
+    is_public: bool = False
 
 
 class Networks(Struct, frozen=True, kw_only=True):

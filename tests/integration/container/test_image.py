@@ -16,7 +16,7 @@ from tests.integration.container.podman import Podman
 from tests.integration.container.server import COMPOSE_FILE, CONTAINER, IMAGE, Server
 from tests.integration.farm.test_on_demand import run_with_stand_ins
 from tests.integration.farm.test_programs_from_neighbours import job_for, portable_blender
-from tests.integration.network.lab.machine import Machine
+from tests.integration.network.lab.machine import PORT, Machine
 from tests.integration.network.lab.namespaces import ROOT, run
 from tests.integration.network.lab.scripted_jobs import P2P
 from tests.integration.network.lab.studio import LONG_S, Studio
@@ -104,9 +104,11 @@ def test_a_server_renders_manages_and_stays_the_same_machine_with_a_new_image(
     studio.wait(lambda: "2 done" in anna.run("status"), "both jobs are delivered")
     studio.wait(lambda: anna.cluster().lag == 0, "the server has all changes")
     anna.stop()
-    host = studio.machines[-1]
-    studio.wait(lambda: host.cluster().manager == "nas", "the server manages the farm")
-    assert "2 done" in server.compose("exec", "-T", "node", "flamenco-p2p", "status")
+    status = ("exec", "-T", "node", "flamenco-p2p", "status")
+    at = f"http://{studio.machines[-1].address}:{PORT}"
+    studio.wait(lambda: "Manager: nas" in server.compose(*status), "the server manages the farm")
+    assert "2 done" in server.compose(*status)
+    assert "2 done" in anna.run("status", "--manager", at)
     server.compose("stop")
     assert server.exit_status() == 0
     assert "The node has stopped." in server.output()

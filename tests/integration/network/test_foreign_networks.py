@@ -1,80 +1,31 @@
 """On a network that it does not trust, an open farm is closed to all but its own machines."""
 
-import json
 import re
 import socket
-from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
-from http.client import HTTPConnection, IncompleteRead
+from contextlib import closing, suppress
+from http.client import HTTPConnection
+from typing import Any
 
 import pytest
 
 from flamenco_p2p import routes
-from flamenco_p2p.api.request_context import FORWARDED, OPEN_PAGES
-from flamenco_p2p.cluster.network.own_trust import FIRST_NETWORKS_FILE, FORMER_USE_FILE
-from flamenco_p2p.farm.lock import Role
+from flamenco_p2p.api.request_context import FORWARDED
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER
-from flamenco_p2p.wire.files.artifacts import URL_PREFIX
 from tests.integration.network.lab.enter import POWER_SUPPLIES
-from tests.integration.network.lab.machine import PORT, Answer, Machine, NoAnswer
+from tests.integration.network.lab.machine import PORT, Machine
 from tests.integration.network.lab.namespaces import inside, run
 from tests.integration.network.lab.scripted_jobs import P2P, stand_in_for_blender, start, submit
-from tests.integration.network.lab.studio import LONG_S, Studio
-from tests.integration.network.lab.vpn import vpn
+from tests.integration.network.lab.server import has_all_users
+from tests.integration.network.lab.studio import LONG_S
+from tests.integration.network.lab.travel import (
+    FARM_NAME,
+    JOBS,
+    SILENT_ROUTER,
+    Travel,
+    check_every_door,
+)
 from tests.integration.network.test_call_backs import SCENE
-from tests.integration.network.test_vpn import StudioFactory, host_of
-
-FARM_NAME = "Moonlight"
-JOBS = "/api/v3/jobs"
-SILENT_ROUTER = "10.77.0.200"
-
-
-class Travel:
-    """A laptop, its farm's desk, a guest, and two routers whose networks have equal addresses."""
-
-    def __init__(self, studio: Studio) -> None:
-        self.studio, self.lan = studio, studio.lan
-        self.laptop, self.desk, self.guest, self.home, self.cafe = studio.machines
-        self.visited = ""  # the laptop's address for the guest, if not that of its card
-
-    def go_to(self, router: Machine, *machines: Machine) -> None:
-        for machine in machines or (self.laptop,):
-            self.lan.set_router(machine.number, router.address)
-
-    def visit(self, method: str, path: str, headers: dict[str, str] | None = None) -> Answer:
-        """Send a request from the guest to the laptop. Raises `NoAnswer`."""
-        try:
-            with closing(HTTPConnection(self.visited or self.laptop.address, PORT)) as http:
-                http.sock = self.lan.connect(self.guest.number, http.host, PORT, 60)
-                http.request(method, path, headers=headers or {})
-                response = http.getresponse()
-                return Answer(response.status, response.read())
-        except IncompleteRead as cut:  # a laptop that moves cuts a running answer
-            return Answer(response.status, cut.partial)
-        except OSError as error:
-            raise NoAnswer(repr(error)) from None
-
-    def first_status(self) -> int:
-        """Return the laptop's very first answer to the guest."""
-        return self.studio.wait(lambda: self.visit("GET", JOBS), "the laptop answers").status
-
-    def wait_status(self, status: int) -> None:
-        self.studio.wait(lambda: self.visit("GET", JOBS).status == status, f"guests get {status}")
-
-    @contextmanager
-    def vpn(
-        self, interface: str, *addresses: str, to: Machine | None = None, **kind: bool
-    ) -> Iterator[None]:
-        """Connect the laptop with the guest, who then visits it there, or with another machine."""
-        machines = self.laptop.number, (to or self.guest).number
-        with vpn(self.lan, interface, machines, addresses, **kind):
-            self.visited = addresses[0].partition("/")[0]
-            yield
-            self.visited = ""
-
-    def restart(self) -> None:
-        self.laptop.stop()
-        self.laptop.start()
+from tests.integration.network.test_vpn import StudioFactory
 
 
 @pytest.fixture
@@ -86,31 +37,6 @@ def travel(make_studio: StudioFactory) -> Travel:
     travel.studio.wait_one_farm([travel.laptop])
     travel.laptop.run("settings", "manager_name", FARM_NAME)
     return travel
-
-
-def as_left_by(machine: Machine, version: str) -> None:
-    """Remove the files that an older version has not written."""
-    (machine.folder / FORMER_USE_FILE).unlink()
-    if version == "0.3.0":
-        (machine.folder / FIRST_NETWORKS_FILE).unlink()
-
-
-def doors() -> Iterator[tuple[str, str, bool]]:
-    """Yield the method and path of every route, and whether it only shows the program."""
-    for route in routes.ROUTES:
-        is_open = route.role is Role.OPEN and route.method == "GET" and not route.worker_auth
-        yield route.method, route.path, is_open
-    yield "GET", URL_PREFIX + "/x", False
-    yield from (("GET", path, True) for path in sorted(OPEN_PAGES))
-
-
-def check_every_door(travel: Travel, headers: dict[str, str] | None = None) -> None:
-    for method, path, is_open in doors():
-        answer = travel.visit(method, re.sub(r"\{\w+\}", "x", path), headers)
-        assert FARM_NAME.encode() not in answer.body, path
-        if not is_open:
-            assert answer.status == 401, f"{method} {path}"
-            assert "Trust This Network" in json.loads(answer.body)["message"]
 
 
 def test_every_door_is_closed_from_the_first_moment_until_the_network_is_trusted(
@@ -185,14 +111,15 @@ def test_the_link_local_address_is_no_back_door(travel: Travel) -> None:
     assert status() == 401
 
 
-def test_a_silent_router_is_foreign_and_a_cable_is_trusted_once_no_router_comes(
+def test_a_later_network_is_foreign_with_a_silent_router_and_without_one(
     travel: Travel,
 ) -> None:
     travel.lan.set_router(travel.laptop.number, SILENT_ROUTER)
     assert travel.first_status() == 401
     travel.lan.readdress(["10.77.0.100"])
     assert travel.first_status() == 401
-    travel.wait_status(200)
+    travel.restart()
+    assert travel.first_status() == 401
 
 
 def test_members_render_in_the_cafe_and_a_new_machine_waits_for_trust(travel: Travel) -> None:
@@ -229,7 +156,9 @@ def test_a_stranger_at_a_members_address_is_told_nothing(travel: Travel) -> None
                 assert call.recv(1) == b"\x16"  # the start of TLS
 
 
-def test_callers_a_chosen_host_and_the_network_of_an_update_stay_open(travel: Travel) -> None:
+def test_allowed_callers_get_in_on_a_foreign_network_but_a_chosen_host_opens_nothing(
+    travel: Travel,
+) -> None:
     laptop = travel.laptop
     travel.go_to(travel.cafe)
     laptop.run("settings", "callers", f"{travel.guest.address}/32")
@@ -238,21 +167,7 @@ def test_callers_a_chosen_host_and_the_network_of_an_update_stay_open(travel: Tr
     assert travel.first_status() == 401
     laptop.stop()
     laptop.start("--host", laptop.address)
-    assert travel.first_status() == 200
-    laptop.stop()
-    travel.go_to(travel.home)
-    laptop.start()
-    travel.desk.start()
-    travel.studio.wait_one_farm([laptop, travel.desk])
-    travel.studio.stop()
-    as_left_by(laptop, "0.3.0")
-    travel.lan.readdress(["10.77.0.100"])  # at the login, there is no router yet
-    laptop.start()
-    travel.studio.wait_one_farm([laptop])
-    travel.go_to(travel.cafe)
-    assert travel.first_status() == 200
-    travel.go_to(travel.guest)
-    travel.wait_status(401)
+    assert travel.first_status() == 401
 
 
 @pytest.mark.parametrize(
@@ -307,54 +222,8 @@ def test_a_new_machine_joins_through_a_trusted_vpn_and_does_not_trust_it_itself(
         studio.wait_one_farm([laptop, desk])
 
 
-def test_an_update_trusts_only_the_vpn_through_which_a_member_has_answered(travel: Travel) -> None:
-    studio, laptop, desk = travel.studio, travel.laptop, travel.desk
-    ends = "10.8.0.1/24", "10.8.0.2/24"
-    with travel.vpn("wg0", *ends, to=desk):
-        desk.start()
-        studio.wait_keys_known([laptop, desk])
-        travel.lan.isolate(desk.number)
-        studio.wait(lambda: host_of(desk, at=laptop) == "10.8.0.2", "they use the VPN", LONG_S)
-        studio.stop()
-    travel.lan.heal()
-    as_left_by(laptop, "0.4.0")
-    with travel.vpn("wg0", *ends):  # a stranger's, with the same addresses
-        laptop.start()
-        assert travel.first_status() == 401
-    travel.lan.isolate(desk.number)
-    with travel.vpn("wg0", *ends, to=desk):
-        desk.start()
-        studio.wait(
-            lambda: laptop.get(routes.FETCH_NETWORKS.path)["vpns"][0]["is_trusted"], "it is kept"
-        )
-
-
-def test_a_laptop_that_is_updated_in_a_cafe_trusts_only_where_a_member_answers(
-    travel: Travel,
-) -> None:
-    studio, laptop, desk = travel.studio, travel.laptop, travel.desk
-    desk.start()
-    studio.wait_keys_known([laptop, desk])
-    studio.stop()
-    as_left_by(laptop, "0.3.0")
-    laptop.hidden = [POWER_SUPPLIES]
-    travel.go_to(travel.cafe)
-    laptop.start()
-    assert travel.first_status() == 401
-    travel.restart()
-    assert travel.first_status() == 401
-    travel.go_to(travel.guest)  # older versions have not recorded each router of a farm
-    desk.start()
-    travel.wait_status(200)
-    desk.stop()
-    travel.restart()
-    assert travel.first_status() == 200
-    travel.go_to(travel.cafe)
-    travel.wait_status(401)
-
-
 @pytest.mark.parametrize("network", ["hidden router", "Wi-Fi without a router"])
-def test_a_network_that_only_its_addresses_tell_is_open_while_a_member_answers(
+def test_a_network_that_only_its_addresses_tell_is_open_while_a_desktop_answers(
     make_studio: StudioFactory, network: str
 ) -> None:
     travel = Travel(studio := make_studio(5))
@@ -362,11 +231,11 @@ def test_a_network_that_only_its_addresses_tell_is_open_while_a_member_answers(
     if network == "hidden router":
         travel.lan.set_router(laptop.number, SILENT_ROUTER)
     else:
-        steps = ["link set eth0 down", "link set eth0 name wlan0", "link set wlan0 up"]
-        namespace = travel.lan.namespaces[laptop.number]
-        run("ip", "-n", namespace, "-batch", "-", stdin=steps)
-        studio.wait(lambda: "state UP" in run("ip", "-n", namespace, "link"), "the card is up")
+        travel.rename_card("wlan0")
+    laptop.hidden = [POWER_SUPPLIES]
     laptop.start()
+    studio.wait_one_farm([laptop])
+    laptop.run("home")
     assert travel.first_status() == 200
     desk.start()
     studio.wait_keys_known([laptop, desk])
@@ -386,48 +255,103 @@ def test_a_network_that_only_its_addresses_tell_is_open_while_a_member_answers(
     assert travel.first_status() == 401
 
 
-def test_a_laptop_that_is_installed_in_a_cafe_says_so_and_can_still_join_at_home(
+def test_laptops_do_not_confirm_a_network_for_each_other(make_studio: StudioFactory) -> None:
+    travel = Travel(studio := make_studio(5))
+    laptops = [travel.laptop, travel.desk]
+    for laptop in laptops:
+        laptop.hidden = [POWER_SUPPLIES]
+        laptop.start()
+        studio.wait(lambda laptop=laptop: laptop.cluster().manager, "it runs")
+        laptop.run("home")
+    studio.wait_keys_known(laptops)
+    studio.stop()
+    studio.start(laptops)  # in a hotel that looks the same
+    assert travel.first_status() == 401
+
+
+def question_of(machine: Machine) -> dict[str, Any] | None:
+    return machine.get(f"{P2P}/cluster")["trust_question"]
+
+
+def test_a_laptop_is_asked_once_about_each_network_on_which_it_sees_another_node(
     make_studio: StudioFactory,
 ) -> None:
     travel = Travel(studio := make_studio(5))
-    laptop, desk = travel.laptop, travel.desk
-    travel.lan.isolate(desk.number)
-    travel.go_to(travel.cafe)
-    laptop.start()
-    studio.wait_one_farm([laptop])
-    first = laptop.get(f"{P2P}/cluster")["first_network"]
-    assert "10.77.0.0/24 (eth0)" in first["details"]
-    studio.wait(lambda: "home --undo" in laptop.log.read_text(), "the terminal says it")
-    body = {"fingerprints": first["fingerprints"]}
+    laptop, desk, guest = travel.laptop, travel.desk, travel.guest
+    laptop.hidden = guest.hidden = [POWER_SUPPLIES]
+    travel.go_to(travel.cafe, laptop, guest)
+    studio.start([laptop])
+    assert not question_of(laptop)
+    assert not laptop.get(f"{P2P}/cluster")["obstacle"]
+    guest.start()
+    question = studio.wait(lambda: question_of(laptop), "the laptop asks")
+    assert question["line"] == f"Render together with {guest.address}?"
+    studio.wait(lambda: "home eth0 --undo" in laptop.log.read_text(), "the terminal asks, too")
+    body = {"fingerprints": question["fingerprints"]}
     assert laptop.ask("POST", routes.DISTRUST_NETWORKS.path, body).status == 204
+    assert not question_of(laptop)
+    assert laptop.cluster().online == {laptop.name}
     assert travel.first_status() == 401
-    assert not laptop.get(f"{P2P}/cluster")["first_network"]
 
-    laptop.stop()
-    travel.lan.heal()
+    guest.stop()
     travel.go_to(travel.home, laptop, desk)
-    desk.start()
-    studio.wait_one_farm([desk])
+    studio.start([desk])
     desk.run("settings", "manager_name", FARM_NAME)
-    assert not desk.get(f"{P2P}/cluster")["first_network"]
-    laptop.start()
-    studio.wait_one_farm([laptop])
-    laptop.run("home")
-    studio.wait_one_farm([laptop, desk], LONG_S)
+    line = f"Render together with “{desk.name}”?"
+    studio.wait(lambda: (question_of(laptop) or {}).get("line") == line, "it names the desk")
+    assert " home eth0`" in laptop.run("status")
+    body = {"fingerprints": question_of(laptop)["fingerprints"]}
+    assert laptop.ask("POST", routes.ADD_TRUSTED_NETWORKS.path, body).status == 204
+    studio.wait_one_farm([laptop, desk])
     travel.go_to(travel.cafe)
     travel.wait_status(401)
 
 
-def test_a_laptop_names_its_first_network_until_somebody_answers(travel: Travel) -> None:
-    laptop = travel.laptop
-    assert not laptop.get(f"{P2P}/cluster")["first_network"]
+def test_a_laptop_joins_a_locked_farm_with_a_code_alone(travel: Travel) -> None:
+    studio, owner, laptop = travel.studio, travel.laptop, travel.desk
+    owner.run("lock", "--yes")
+    link = owner.run("links", "add", "laptop", "--role", "everything").split()[0]
     laptop.hidden = [POWER_SUPPLIES]
-    travel.restart()
-    travel.studio.wait_one_farm([laptop])
-    assert "as it was first started here" in laptop.run("doctor", "--farm-only")
-    laptop.run("home")
-    assert not laptop.get(f"{P2P}/cluster")["first_network"]
-    assert travel.first_status() == 200
+    studio.start([laptop])
+    studio.wait(lambda: question_of(laptop), "it has seen the farm")
+    laptop.run("join", link)
+    studio.wait_one_farm([owner, laptop])
+
+
+def test_a_server_joins_through_any_member_in_a_public_subnet_that_a_person_has_opened(
+    make_studio: StudioFactory,
+) -> None:
+    travel = Travel(studio := make_studio(5))
+    server, first, second = travel.laptop, travel.desk, travel.home
+    travel.lan.readdress(f"203.0.113.{number}" for number in range(1, 6))
+    studio.start([first])
+    first.run("home")
+    assert "public subnet 203.0.113.0/24" in first.run("doctor", "--farm-only")
+    second.start("--join", first.address)
+    studio.wait_keys_known([first, second])
+    other = second if studio.manager([first, second]) is first else first
+    server.start("--join", other.address)
+    studio.wait_keys_known([server, first, second])
+    first.run("home", "--undo")
+    assert "public subnet" not in first.run("doctor", "--farm-only")
+    travel.wait_status(401)
+
+
+def test_another_account_is_not_this_machines_user_by_its_address(travel: Travel) -> None:
+    if not has_all_users():
+        pytest.skip("Only the real root can become another user")
+
+    def status_for_service(host: str) -> str:
+        machine = ("ip", "netns", "exec", travel.lan.namespaces[travel.laptop.number])
+        curl = ("curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", f"{host}:{PORT}{JOBS}")
+        return run(*machine, "setpriv", "--reuid=65534", *curl)
+
+    assert status_for_service("127.0.0.1") == "403"
+    assert status_for_service(travel.laptop.address) == "200"
+    travel.laptop.run("home", "--undo")
+    assert status_for_service(travel.laptop.address) == "403"
+    travel.laptop.run("settings", "callers", "127.0.0.1/32")
+    assert status_for_service("127.0.0.1") == "200"
 
 
 def test_allowed_addresses_do_not_open_a_laptop_in_a_hotel_that_uses_them(travel: Travel) -> None:

@@ -9,13 +9,13 @@ from playwright.sync_api import Page, expect
 from flamenco_p2p.api import machines
 from flamenco_p2p.api.pages import farm_page
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.system import networks
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm, eventually
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.tabs import unfold_filters
 from tests.integration.page.test_failures import render, work
+from tests.integration.page.wifi import travel
 
 
 @pytest.fixture(autouse=True)
@@ -109,15 +109,12 @@ def test_own_jobs_are_found_without_typing_a_name(
 def test_a_network_can_be_trusted_and_that_can_be_taken_back(
     page: Page, node: NodeInAThread, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    Farm(node.url).ask("POST", "/api/p2p/v1/cluster/homes", {"fingerprints": ["old"]}).says(204)
-    seen = ((Interface("eth0", "192.0.2.7", 24), "a new router"),)
-    monkeypatch.setattr(networks, "find_nearby_networks", lambda **_: networks.NearbyNetworks(seen))
-    monkeypatch.setattr(type(node.farm.cluster.networks), "may_close", lambda *_: True)
+    travel(node, monkeypatch, "02:fc:00:00:00:05")
     page.goto(f"{node.url}/settings")
     row = page.locator("farm-networks li")
     row.get_by_role("button", name="Trust This Network").click()
     row.get_by_role("button", name="Yes").click()
-    expect(row).to_have_text(re.compile(r"192.0.2.0/24 eth0\s*trusted"))
+    expect(row).to_have_text(re.compile(r"192.168.7.0/24 Wi-Fi\s*trusted"))
     row.get_by_role("button", name="Stop trusting").press("Enter")
     expect(row.get_by_role("button", name="Trust This Network")).to_be_visible()
 

@@ -6,23 +6,22 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from flamenco_p2p.api.lock_gate import Gate
-from flamenco_p2p.farm.cluster import NearbyNetwork
+from flamenco_p2p.cluster.network.neighbours import Neighbours
+from flamenco_p2p.farm.cluster import Neighbour
 from flamenco_p2p.farm.lock import Caller
 from flamenco_p2p.rules.firewalls.state import Firewall
 from flamenco_p2p.system.firewall import opening, reading, watch
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm
 from tests.integration.page.accessibility import serious_violations
+from tests.integration.page.wifi import travel
 
 
 def test_a_foreign_network_is_trusted_after_a_warning(
     page: Page, node: NodeInAThread, monkeypatch
 ) -> None:
-    network = NearbyNetwork("Wi-Fi", "192.0.2.0/24", "a new router")
-    foreign = property(
-        lambda known: () if known.trusts(network.network_id) else (network,), lambda *_: None
-    )
-    monkeypatch.setattr(type(node.farm.cluster.networks), "foreign", foreign, raising=False)
+    travel(node, monkeypatch, "02:fc:00:00:00:06")
+    Farm(node.url).ask("POST", "/api/p2p/v1/cluster/homes", {"fingerprints": ["home"]}).says(204)
     page.goto(node.url)
     line = page.locator("network-obstacle")
     expect(line.get_by_role("status")).to_have_text("Protected from strangers on Wi-Fi")
@@ -35,23 +34,26 @@ def test_a_foreign_network_is_trusted_after_a_warning(
     expect(line).to_be_empty()
 
 
-def test_the_first_screen_names_the_trusted_network_and_one_click_undoes_that(
-    page: Page, node: NodeInAThread, monkeypatch
+@pytest.mark.parametrize(("answer", "is_open"), [("Trust This", True), ("Not My", False)])
+def test_one_click_answers_the_question_about_another_node(
+    page: Page, node: NodeInAThread, monkeypatch, answer: str, is_open: bool
 ) -> None:
-    network = NearbyNetwork("Wi-Fi", "192.0.2.0/24", "the café's router")
+    travel(node, monkeypatch, "02:fc:00:00:00:07")
     known = node.farm.cluster.networks
-    monkeypatch.setattr(
-        known, "trusted_unasked", lambda **_: (network,) * known.trusts(network.network_id)
-    )
-    body = {"fingerprints": [network.network_id]}
-    Farm(node.url).ask("POST", "/api/p2p/v1/cluster/homes", body).says(204)
+
+    def bert(_) -> Neighbour | None:
+        network = known.undecided_network_of("192.168.7.9")
+        return network and Neighbour("bert", "192.168.7.9", network)
+
+    monkeypatch.setattr(Neighbours, "first", bert)
     page.goto(node.url)
     line = page.locator("network-obstacle")
-    expect(line.get_by_role("status")).to_contain_text("trusts 192.0.2.0/24 (Wi-Fi)")
+    expect(line.get_by_role("status")).to_contain_text("Render together with “bert”?")
+    expect(line.get_by_role("status")).to_contain_text("can run programs on your machines")
     assert not serious_violations(page)
-    line.get_by_role("button", name="Stop trusting").click()
-    expect(line).to_be_empty()
-    assert not known.trusts(network.network_id)
+    line.get_by_role("button", name=answer).click()
+    expect(line).not_to_contain_text("bert")
+    assert known.is_safe("192.168.7.20") is is_open
 
 
 def test_one_click_opens_the_firewall(page: Page, node, monkeypatch, tmp_path) -> None:

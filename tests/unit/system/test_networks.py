@@ -6,9 +6,8 @@ from typing import NamedTuple
 import psutil
 import pytest
 
-from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
-from flamenco_p2p.rules.cluster.network_trust import describe_adapters
+from flamenco_p2p.rules.cluster.network_links import DIRECT_LINK, describe_adapters
 from flamenco_p2p.system.networks import (
     NearbyNetworks,
     Networks,
@@ -98,7 +97,6 @@ CABLE = Interface("eth1", "169.254.3.4", 16)
 
 def test_the_network_of_an_address_is_found() -> None:
     nearby = NearbyNetworks(((WIRE, "studio"), (CABLE, DIRECT_LINK)))
-    assert nearby.network_ids() == {"studio", DIRECT_LINK}
     assert nearby.network_id_for("192.168.7.99") == "studio"
     assert nearby.network_id_for("::ffff:192.168.7.99") == "studio"
     assert nearby.network_id_for("169.254.9.9") == DIRECT_LINK
@@ -108,15 +106,15 @@ def test_the_network_of_an_address_is_found() -> None:
     assert nearby.network_id_for("fe80::1%eth0") is None
 
 
-def test_the_network_of_a_vm_is_a_direct_link_though_it_is_not_searched() -> None:
+def test_the_network_of_a_vm_is_known_though_it_is_not_searched() -> None:
     adapters = describe_adapters([Interface("virbr0", "192.168.122.1", 24)], {})
     nearby = NearbyNetworks(((WIRE, "studio"),), adapters=adapters)
-    assert nearby.network_id_for("192.168.122.9") == DIRECT_LINK
+    assert nearby.network_id_for("192.168.122.9") == "? 192.168.122.0/24"
 
 
 def test_the_networks_nearby_this_machine_are_found() -> None:
     assert any(each.loopback for each in interfaces())
-    assert find_nearby_networks("127.0.0.1").network_ids() == {DIRECT_LINK}
+    assert [name for _, name in find_nearby_networks("127.0.0.1").seen] == [DIRECT_LINK]
     assert find_nearby_networks().seen
 
 

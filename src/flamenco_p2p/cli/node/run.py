@@ -58,7 +58,7 @@ from flamenco_p2p.features.software import supervisor
 from flamenco_p2p.features.software.updates import delete_unused_builds, read_state
 from flamenco_p2p.library.target import NodeNotResponding
 from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
-from flamenco_p2p.rules.network_obstacles import for_first_networks
+from flamenco_p2p.rules.network_obstacles import for_foreign_networks
 from flamenco_p2p.system import disk, networks, resources
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.errors import is_disk_full
@@ -469,8 +469,8 @@ async def _introduce(config: Config, node: RunningNode) -> None:
     view = node.cluster.view()
     line = farm_line(view, node.cluster.other_nodes(), config.join, host)
     print_line(f"  farm             {line}", is_for_other_machine=bool(view.refusals))
-    if (first := for_first_networks(node.cluster.view().first_networks)) is not None:
-        print_line(f"  trust            {first.details} {first.remedy}")
+    if (closed := for_foreign_networks(view.foreign_networks)) and not config.temporary:
+        print_line(f"  trust            {closed.details} {closed.remedy}")
     if node.worker is None:
         print_line("  programs         not needed: this machine does not render")
     else:

@@ -248,9 +248,13 @@ class Applicant:
             return await resolve(named)
         self._membership.transport.retry_rejected()
         until_s = clock.steady_s() + SEARCH_S
-        while not self._locked_nodes and clock.steady_s() < until_s:  # noqa: ASYNC110 -- `run` clears the event
+        while not (found := self._nearby()) and clock.steady_s() < until_s:  # noqa: ASYNC110 -- `run` clears the event
             await asyncio.sleep(0.1)
-        return secrets.SystemRandom().sample([*self._locked_nodes], len(self._locked_nodes))
+        return secrets.SystemRandom().sample(found, len(found))
+
+    def _nearby(self) -> list[Address]:
+        # On an undecided network, this node dials nobody, and so cannot tell who is locked.
+        return [*{*self._locked_nodes, *self._membership.neighbours.addresses()}]
 
     async def _send_code(self, at: Address, code: str, link: str) -> _Answer:
         key, nonce = await probe(URL(url_of(at))), secrets.token_bytes(16)

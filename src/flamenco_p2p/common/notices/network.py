@@ -19,16 +19,19 @@ FOREIGN_NETWORK: Final = row(
     _TRUST,
 )
 AMBIGUOUS_NETWORK: Final = (
-    " No router identifies this network, so even if you trust it, it stays open only while another "
-    "machine of the farm is on it."
+    " No router identifies this network, so on Wi-Fi and on laptops your trust lasts only while a "
+    "desktop of the farm is on it, or until this machine sleeps."
 )
-FIRST_NETWORK: Final = row(
-    "first-network",
-    "Open to everybody on {adapter}",
-    "The farm trusts {networks}, as it was first started here. Everybody on it can see the jobs, "
-    "and run programs on your machines.",
-    "If this is not your own network, press “Stop trusting” or run `flamenco-p2p home --undo`. "
-    "Else press “It is mine” or run `flamenco-p2p home`.",
+PUBLIC_SUBNET: Final = (
+    " These addresses are public. To add machines there, lock the farm and give them a code."
+)
+TRUST_QUESTION: Final = row(
+    "trust-question",
+    "Render together with {short}?",
+    "{machine} could render with this one. Is this your own network ({adapter})? If you trust it, "
+    "everybody on it can run programs on your machines.",
+    "At home or in your studio, run `flamenco-p2p home {word}`. Elsewhere, run `flamenco-p2p home "
+    "{word} --undo`.",
     _TRUST,
 )
 FIREWALL_BLOCKS: Final = row(

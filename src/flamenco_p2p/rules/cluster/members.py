@@ -15,7 +15,6 @@ from flamenco_p2p.common.units import describe_duration
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.ids import NodeId
 
-DIRECT_LINK: Final = "direct"
 MIN_FREE_BYTES: Final = 1024**3
 
 # Chassis types of the DMI standard.
@@ -71,11 +70,6 @@ def relation_between(
     return FarmRelation.MAY_JOIN if requested_by_person or invited else FarmRelation.FOREIGN
 
 
-def is_trusted_network(network_id: str | None, trusted_networks: frozenset[str]) -> bool:
-    """Return whether the farm accepts new nodes on a network; None is an unknown network."""
-    return network_id == DIRECT_LINK or network_id in trusted_networks
-
-
 class MachineTraits(Struct, frozen=True, kw_only=True):
     """The properties of a machine that make it a good or a bad voter; None means unknown.
 
@@ -87,6 +81,10 @@ class MachineTraits(Struct, frozen=True, kw_only=True):
     on_mains_power: bool | None = None
     wired: bool | None = None
     free_bytes: int | None = None
+
+    @property
+    def can_travel(self) -> bool:
+        return self.on_mains_power is not None or self.chassis in _LAPTOPS
 
 
 def voter_weight(machine: MachineTraits, dialled_by: Sequence[bool | None] = ()) -> int:
@@ -102,7 +100,7 @@ def voter_weight(machine: MachineTraits, dialled_by: Sequence[bool | None] = ())
         return 3
     if machine.on_mains_power is False:
         return 0
-    if machine.on_mains_power is not None or machine.chassis in _LAPTOPS or machine.wired is False:
+    if machine.can_travel or machine.wired is False:
         return 1
     return 2
 

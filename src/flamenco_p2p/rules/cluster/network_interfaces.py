@@ -18,6 +18,12 @@ _VIRTUAL: Final = re.compile(
     r"|flannel|cali|cilium|kube|nerdctl|tap|ifb|dummy|vethernet \((wsl|default)|bridge1\d\d$"
 )
 _MESH_VPN: Final = ipaddress.ip_network("100.64.0.0/10")  # Tailscale and NetBird use this range.
+# Python's `is_private` also counts the ranges for documentation and benchmarks. The range that
+# providers share among their customers is not private either.
+_PRIVATE: Final = tuple(map(ipaddress.ip_network, (
+    "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "169.254.0.0/16", "127.0.0.0/8",
+    "fc00::/7", "fe80::/10", "::1/128",
+)))  # fmt: skip
 IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 
@@ -33,6 +39,11 @@ class Interface(Struct, frozen=True, order=True):
     @property
     def is_tunnel(self) -> bool:
         return self.medium is Medium.TUNNEL
+
+    @property
+    def leads_to_guests(self) -> bool:
+        """Whether its name is that of a link to this machine's containers or virtual machines."""
+        return bool(_VIRTUAL.match(self.name.lower()))
 
     @property
     def adapter(self) -> str:
@@ -73,6 +84,11 @@ def parse_ip(address: str) -> IpAddress:
     return ip
 
 
+def is_private(address: str) -> bool:
+    ip = parse_ip(address)
+    return any(ip in network for network in _PRIVATE)
+
+
 def usable_addresses(found: Iterable[Interface]) -> tuple[Interface, ...]:
     """Return a machine's IPv4 addresses; its IPv6 addresses, too, if it has only IPv6.
 
@@ -100,7 +116,7 @@ def select_interfaces(found: Iterable[Interface], host: str) -> tuple[Interface,
     if host not in ALL_INTERFACES and (own := [each for each in up if each.address == host]):
         return tuple(own)
     others = [each for each in up if not (each.loopback or each.is_tunnel)]
-    outside = [each for each in others if not _VIRTUAL.match(each.name.lower())]
+    outside = [each for each in others if not each.leads_to_guests]
     return tuple(outside or others or [each for each in up if each.loopback])
 
 
@@ -112,7 +128,7 @@ def private_network_of(address: str) -> str:
     if (ip := parse_ip(address)) in _MESH_VPN:
         return str(_MESH_VPN)
     prefix = 24 if ip.version == 4 else 64
-    return str(ipaddress.ip_network((ip, prefix), strict=False)) if ip.is_private else ""
+    return str(ipaddress.ip_network((ip, prefix), strict=False)) if is_private(address) else ""
 
 
 def node_urls(

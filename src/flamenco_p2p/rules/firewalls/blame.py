@@ -7,8 +7,8 @@ from msgspec import Struct
 
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, parse_ip, private_network_of
+from flamenco_p2p.rules.cluster.network_links import names_router
 from flamenco_p2p.rules.firewalls.state import Firewall
 
 
@@ -27,7 +27,7 @@ def farm_adapters(
     outside = [one for one, _ in seen if not one.loopback]
     cards = [one for one in outside if one not in tunnels] or outside
     with_members = [one for one in cards if _leads_to(one, hosts)]
-    with_router = [one for one, network_id in seen if one in cards and network_id != DIRECT_LINK]
+    with_router = [one for one, network_id in seen if one in cards and names_router(network_id)]
     used = [one for one in with_members or with_router or cards if one.name not in foreign]
     if used:
         used += [one for one in tunnels if _leads_to(one, hosts)]

@@ -159,6 +159,12 @@ def _on_windows(adapters: Sequence[str], port: int) -> tuple[Firewall, ...] | No
     return (*own, *windows.other_firewalls(_ask_powershell(_LIST_PRODUCTS), _program_path()))
 
 
+def adapters_called_private() -> frozenset[str]:
+    """Return the adapters whose network a person has told Windows to be private."""
+    profiles = windows.parse_profiles(_ask_powershell(_LIST_PROFILES)) if runs_on("win32") else {}
+    return frozenset(name for name, profile in profiles.items() if profile == "Private")
+
+
 def _ask_powershell(command: str) -> str:
     script = f"[Console]::OutputEncoding = [Text.Encoding]::UTF8; {command}"
     options = "-NoProfile", "-NonInteractive", "-Command"

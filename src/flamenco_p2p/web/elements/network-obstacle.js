@@ -1,5 +1,5 @@
 // @ts-check
-/** What keeps other machines away from this one, or lets everybody in, in one line with one button, on top of every view. */
+/** What keeps other machines away from this one, or whether to let them in, in one line on top of every view. */
 
 import { Component, withCode } from '../lib/component.js';
 import { runAction } from '../lib/farm/actions.js';
@@ -30,11 +30,14 @@ export const distrustNetwork = {
   act: (fingerprints) => changeTrust('distrust', fingerprints, 'The farm is closed to strangers there. Machines that have joined stay in it.'),
 };
 
+/** The question has the warning already. @type {import('./action-button.js').Action<string>} */
+const answerYes = { name: trustNetwork.name, fits: Boolean, act: trustNetwork.act };
+
 /** @type {import('./action-button.js').Action<string>} */
-const keepTrust = {
-  name: 'It is mine',
+const answerNo = {
+  name: 'Not My Network',
   fits: Boolean,
-  act: (fingerprints) => changeTrust('homes', fingerprints, 'The farm stays open on that network.'),
+  act: (fingerprints) => changeTrust('distrust', fingerprints, 'The farm stays closed to strangers there.'),
 };
 
 /** @param {Obstacle} obstacle */
@@ -52,12 +55,14 @@ class NetworkObstacle extends Component {
   }
 
   draw() {
-    const { obstacle, first_network: first } = farm.cluster ?? {};
+    const { obstacle, trust_question: question } = farm.cluster ?? {};
+    if (question) {
+      return html`<p data-calm><span role="status"><strong>${question.line}</strong> ${question.details}</span> ${actionButton(answerYes, question.fingerprints)} ${actionButton(answerNo, question.fingerprints)}</p>`;
+    }
     if (obstacle?.action === 'trust') return this.#protection(obstacle);
     this.#showsTrust = false;
-    if (obstacle) return html`<p><span role="status" title=${obstacle.details}>${obstacle.line}</span> ${this.#button(obstacle)}</p>`;
-    if (!first) return null;
-    return html`<p data-calm><span role="status">${first.details}</span> ${actionButton(distrustNetwork, first.fingerprints)} ${actionButton(keepTrust, first.fingerprints)}</p>`;
+    if (!obstacle) return null;
+    return html`<p><span role="status" title=${obstacle.details}>${obstacle.line}</span> ${this.#button(obstacle)}</p>`;
   }
 
   /** A foreign network is no fault, so its button is one step away. @param {Obstacle} obstacle */

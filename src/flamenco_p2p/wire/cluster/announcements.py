@@ -69,10 +69,10 @@ def to_datagram(announcement: Announcement, *, asks: bool) -> bytes:
         asks,
         announcement.node,
         announcement.life,
-        _shorten(announcement.name),
-        _shorten(announcement.farm),
+        shorten(announcement.name),
+        shorten(announcement.farm),
         [],
-        _shorten(announcement.version),
+        shorten(announcement.version),
         announcement.port,
     )
     return _MAGIC + bytes([FORMAT]) + msgspec.msgpack.encode(content)
@@ -96,9 +96,9 @@ def to_txt_record(announcement: Announcement) -> dict[str, str]:
     return {
         "format": str(FORMAT),
         "life": announcement.life.hex(),
-        "name": _shorten(announcement.name),
-        "farm": _shorten(announcement.farm),
-        "version": _shorten(announcement.version),
+        "name": shorten(announcement.name),
+        "farm": shorten(announcement.farm),
+        "version": shorten(announcement.version),
     }
 
 
@@ -123,13 +123,13 @@ def _validated(sent: _Datagram) -> Announcement | None:
     return Announcement(
         node=NodeId(sent.node),
         life=sent.life,
-        name=_shorten(sent.name),
-        farm=_shorten(sent.farm),
-        version=_shorten(sent.version),
+        name=shorten(sent.name),
+        farm=shorten(sent.farm),
+        version=shorten(sent.version),
         port=sent.port,
     )
 
 
-def _shorten(text: str) -> str:
+def shorten(text: str) -> str:
     plain = "".join(character for character in text if character.isprintable())
     return plain.encode(errors="replace")[:_MAX_TEXT].decode(errors="ignore")

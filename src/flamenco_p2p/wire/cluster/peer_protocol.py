@@ -91,6 +91,7 @@ class Greeting(Struct, frozen=True, kw_only=True):
     `manager_key`: in a locked farm, for members that were off when the manager was admitted.
     `addresses`: its IP addresses, also those in VPNs, where nobody can hear it announce itself.
     `calls_back`: it answers pings, calls back and relays, in an open farm, too.
+    `can_travel`: its machine may be in a hotel, so its presence confirms no network.
     """
 
     node: _Node
@@ -116,6 +117,7 @@ class Greeting(Struct, frozen=True, kw_only=True):
     manager_key: Annotated[bytes, Meta(max_length=32)] = b""
     addresses: tuple[_Name, ...] = ()
     calls_back: bool = False
+    can_travel: bool = True
 
 
 class Heartbeat(Struct, frozen=True, array_like=True):

@@ -61,8 +61,8 @@ def test_an_obstacle_has_one_line_and_a_button_that_reaches_the_node():
     for field, action, request, button in (
         ("obstacle", "trust", "trust_networks", "Details…"),
         ("obstacle", "allow", "allow_connections", "Press"),
-        ("first_network", "distrust", "distrust_networks", "Press"),
-        ("first_network", "distrust", "trust_networks", "It Is Mine"),
+        ("trust_question", "answer", "trust_networks", "Press"),
+        ("trust_question", "answer", "distrust_networks", "Not My Network"),
     ):
         with view_with(**{field: obstacle(action, "Press")}):
             assert panel().texts.count(obstacle().line) == 1

@@ -103,7 +103,7 @@ CLUSTER: Shape = {
     "locked": bool, "disconnected": str, "paused": bool, "removed": bool, "failing_channels": dict,
     "absences": [str], "unplugging": {"text": str, "is_warning": bool, "line": str},
     "refused": [], "hanging_drives": [], "obstacle": {None}, "addon_is_gone": {False},
-    "first_network": {None}, "refusals": [],
+    "trust_question": {None}, "refusals": [],
 }  # fmt: skip
 EVENT_JOB: Shape = {
     "id": UUID, "name": str, "updated": INSTANT, "status": JOB_STATUSES, "type": str,

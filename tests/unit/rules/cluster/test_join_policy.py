@@ -3,10 +3,8 @@
 import pytest
 
 from flamenco_p2p.rules.cluster.members import (
-    DIRECT_LINK,
     FarmIdentityCard,
     FarmRelation,
-    is_trusted_network,
     relation_between,
 )
 
@@ -66,11 +64,3 @@ def test_both_nodes_come_to_the_same_result(
     assert (
         relation_between(other, own, on_trusted_network=home, requested_by_person=asked) is answer
     )
-
-
-@pytest.mark.parametrize(
-    ("network_id", "home"),
-    [("router studio", True), ("router café", False), (DIRECT_LINK, True), (None, False)],
-)
-def test_trusted_networks_include_direct_links(network_id: str | None, home: bool) -> None:
-    assert is_trusted_network(network_id, frozenset({"router studio"})) is home

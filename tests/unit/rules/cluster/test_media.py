@@ -49,16 +49,18 @@ def test_windows_tells_the_type_and_the_driver() -> None:
         windows_row(5, 53, b"Some Adapter"),
         windows_row(6, 6, b"Hyper-V Virtual Ethernet Adapter \xae"),
         windows_row(7, 131, b"It has no address"),
+        windows_row(8, 6, b"Some Company's Secure Adapter"),
     ]
     assert {len(row) for row in rows} == {860}
-    names = {2: "Ethernet", 3: "Funk", 4: "Ethernet 2", 5: "Uni", 6: "vEthernet"}
-    assert windows_media(struct.pack("<I", len(rows)) + b"".join(rows), names) == {
+    names = {2: "Ethernet", 3: "Funk", 4: "Ethernet 2", 5: "Uni", 6: "vEthernet", 8: "Work"}
+    assert windows_media(struct.pack("<I", len(rows)) + b"".join(rows), names, {6, 8}) == {
         "Funk": Medium.WIFI,
         "Ethernet 2": Medium.TUNNEL,
         "Uni": Medium.TUNNEL,
+        "Work": Medium.VIRTUAL,
     }
 
 
-def test_macos_lists_its_wifi_card() -> None:
+def test_macos_lists_its_real_cards() -> None:
     ports = "Hardware Port: Ethernet\nDevice: en0\n\nHardware Port: Wi-Fi\nDevice: en1\n"
-    assert macos_media(ports) == {"en1": Medium.WIFI}
+    assert macos_media(ports, ["en0", "en1", "en7"]) == {"en1": Medium.WIFI, "en7": Medium.VIRTUAL}

@@ -1,149 +1,110 @@
-"""Networks are known by their routers, and an open farm is open only on trusted ones."""
+"""The table of trust keeps its promises for any machine, network and history."""
+
+import random
+from dataclasses import dataclass
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
+from flamenco_p2p.rules.cluster import network_trust
 from flamenco_p2p.rules.cluster.media import Medium
-from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
-from flamenco_p2p.rules.cluster.network_trust import (
-    FormerUse,
-    Hosting,
-    Link,
-    describe_adapters,
-    is_trusted,
-)
+from flamenco_p2p.rules.cluster.network_links import DIRECT_LINK, Link, describe_adapters
+from flamenco_p2p.rules.cluster.network_trust import TABLE, Hosting, Situation, Verdict, row_for
 from flamenco_p2p.rules.cluster.routers import Router
 
-WIRE = Interface("eth0", "192.168.7.20", 24)
-CABLE = Interface("eth1", "169.254.3.4", 16)
-IPV6 = Interface("eth0", "2001:db8:7::20", 64)
-LINK_LOCAL = Interface("eth0", "fe80::20", 64)
-WIFI = Interface("wlan0", "192.168.7.20", 24, medium=Medium.WIFI)
-VPN = Interface("utun4", "10.8.0.2", 24, medium=Medium.TUNNEL)
-ROUTER = Router("eth0", "192.168.7.1")
-AT_HOME = {ROUTER: "02:fc:00:00:00:05"}
-HOME = "02:fc:00:00:00:05 192.168.7.0/24"
+PRIVATE = ("10.4.5", "172.31.0", "192.168.7", "169.254.3")
+PUBLIC = ("203.0.113", "192.0.2", "198.18.0", "100.64.0", "172.32.0", "26.3.4")
+NO_ROUTER, SILENT, OWN_ROUTER, OTHER_ROUTER = None, "", "02:fc:00:00:00:05", "02:fc:00:00:00:06"
+CASES = 4000
 
 
-@pytest.mark.parametrize(
-    ("interfaces", "routers", "expected"),
-    [
-        ([WIRE, CABLE], AT_HOME, [[HOME], [DIRECT_LINK]]),
-        ([WIRE], {ROUTER: ""}, [["192.168.7.1 192.168.7.0/24"]]),
-        ([WIRE], None, [["? 192.168.7.0/24"]]),
-        ([WIRE, Interface("wlan0", "192.168.7.21", 24)], AT_HOME, [[HOME], [HOME]]),
-        ([WIRE, IPV6, LINK_LOCAL], AT_HOME | {Router("eth0", "fe80::1"): ""}, [[HOME]]),
-        ([WIRE, IPV6], {Router("eth0", "fe80::1"): ""}, [["fe80::1 2001:db8:7::/64"]]),
-        ([IPV6, LINK_LOCAL], {}, [["? 2001:db8:7::/64"]]),
-        ([LINK_LOCAL, CABLE], {}, [[], [DIRECT_LINK]]),
-        ([LINK_LOCAL], {}, [[DIRECT_LINK]]),
-        ([WIFI], {}, [["? 192.168.7.0/24"]]),
-        ([Interface("eth2", "26.3.4.5", 8)], {}, [["? 26.0.0.0/8"]]),
-        ([VPN], {}, [["vpn utun 10.8.0.2/24"]]),
-    ],
-    ids=[
-        "router and cable",
-        "silent router",
-        "unknown routes",
-        "two cards in one network",
-        "both protocols",
-        "only an IPv6 router",
-        "public IPv6 on Windows",
-        "before DHCP",
-        "only a link-local address",
-        "Wi-Fi without a router",
-        "public addresses without a router",
-        "VPN",
-    ],
-)
-def test_a_card_is_known_by_its_router(interfaces, routers, expected) -> None:
-    adapters = describe_adapters(interfaces, routers)
-    assert [[link.network_id for link in one.links] for one in adapters] == expected
-    assert {ip for one in adapters for ip in one.addresses} == {one.address for one in interfaces}
-
-
-def link_with(routers, interface=WIRE) -> Link:
+def link_in(subnet: str, router: str | None, medium=Medium.CABLE, name="eth0") -> Link:
+    routers = {} if router is None else {Router(name, f"{subnet}.1"): router}
+    interface = Interface(name, f"{subnet}.20", 24, medium=medium)
     return describe_adapters([interface], routers)[0].links[0]
 
 
-def test_a_network_with_the_addresses_of_home_and_another_router_is_closed() -> None:
-    trusted = {HOME, "? 192.168.7.0/24"}
-    assert is_trusted(link_with(AT_HOME), trusted, set(), is_confirmed=False)
-    cafe = link_with({ROUTER: "02:fc:00:00:00:06"})
-    assert not is_trusted(cafe, trusted, set(), is_confirmed=True)
+@dataclass(frozen=True)
+class Case:
+    """A situation, and whether the promises let a stranger in."""
+
+    situation: Situation
+    is_open: bool
 
 
-def test_home_is_recognised_by_its_members_once_the_system_hides_its_router() -> None:
-    link = link_with({ROUTER: ""})
-    assert is_trusted(link, {HOME}, set(), is_confirmed=True)
-    assert not is_trusted(link, {HOME}, {link.network_id}, is_confirmed=True)
-    assert not is_trusted(link, {"02:fc:00:00:00:05 10.0.0.0/24"}, set(), is_confirmed=True)
+def make_case(rng: random.Random) -> Case:
+    def sometimes() -> bool:
+        return rng.random() < 0.25
+
+    subnet = rng.choice(PUBLIC if sometimes() else PRIVATE)
+    router = rng.choice((NO_ROUTER, SILENT, OWN_ROUTER))
+    medium = rng.choice((Medium.CABLE, *Medium))
+    name = "docker0" if sometimes() else "eth0"
+    link = link_in(subnet, router, medium, name)
+    is_chosen, is_withdrawn, knows_twin = sometimes(), sometimes(), sometimes()
+    twin = f"{OTHER_ROUTER} {subnet}.0/24"  # It has these addresses, or was stored unasked.
+    at = Situation(
+        link=link,
+        hosting=Hosting(can_travel=rng.random() < 0.5, has_container_network=sometimes()),
+        chosen=frozenset([link.network_id] * is_chosen + [twin] * knows_twin),
+        withdrawn=frozenset([link.network_id] * is_withdrawn),
+        is_first=sometimes(),
+        is_confirmed=sometimes(),
+        has_joined=sometimes(),
+        is_called_private=sometimes(),
+    )
+    if is_withdrawn or subnet in PUBLIC or medium is Medium.TUNNEL:
+        return Case(at, is_chosen and not is_withdrawn)
+    is_studio = medium is Medium.CABLE and not at.hosting.can_travel
+    reasons = (
+        is_chosen and (router == OWN_ROUTER or is_studio),
+        (is_chosen or knows_twin) and router != OWN_ROUTER and at.is_confirmed,
+        at.hosting.has_container_network or (name == "docker0" and router is NO_ROUTER),
+        is_studio and at.is_first,
+        at.has_joined or at.is_called_private,
+    )
+    return Case(at, any(reasons))
 
 
-LINKS = st.builds(
-    link_with,
-    st.sampled_from([None, {}, {ROUTER: ""}, AT_HOME, {ROUTER: "02:fc:00:00:00:06"}]),
-    st.builds(
-        Interface,
-        name=st.just("eth0"),
-        address=st.sampled_from(["192.168.7.20", "169.254.3.4", "26.3.4.5", "100.64.0.2"]),
-        prefix=st.sampled_from([8, 24, 32]),
-        medium=st.sampled_from(Medium),
-    ),
-)
+@pytest.fixture(scope="module")
+def cases() -> list[Case]:
+    rng = random.Random(1)
+    return [make_case(rng) for _ in range(CASES)]
 
 
-@given(LINKS, st.lists(LINKS))
-def test_no_network_but_a_private_cable_is_trusted_for_its_addresses_or_its_kind(link, earlier):
-    chosen = {one.network_id for one in earlier}
-    if is_trusted(link, chosen, set(), is_confirmed=False):
-        interface = link.interface
-        is_cable = interface.medium is Medium.CABLE and not link.has_router
-        is_private = interface.address.startswith(("192.168.", "169.254."))
-        was_chosen = link.network_id in chosen and (link.is_identified or interface.is_tunnel)
-        assert was_chosen or (is_cable and is_private)
+def broken_promises(cases: list[Case]) -> list[Case]:
+    return [one for one in cases if row_for(one.situation).verdict.is_open != one.is_open]
 
 
-@pytest.mark.parametrize("routers", [{}, {ROUTER: ""}], ids=["none", "silent"])
-def test_only_a_network_without_an_identified_router_has_to_settle(routers) -> None:
-    assert link_with({}, LINK_LOCAL).settling_s > link_with(routers).settling_s > 0
-    assert link_with(AT_HOME).settling_s == 0
+def test_each_row_decides_some_cases_and_all_promises_are_kept(cases: list[Case]) -> None:
+    assert {row_for(one.situation) for one in cases} == set(TABLE)
+    assert not broken_promises(cases)
 
 
-def test_an_update_keeps_a_network_once_and_only_where_its_version_trusted_it() -> None:
-    addresses = frozenset({"192.168.7.9", "10.8.0.1", "fd00::9"})
-    routed, tunnel = link_with(AT_HOME), link_with({}, VPN)
-    before = FormerUse(addresses)
-    assert before.after_answer(routed, "192.168.7.9") == before
-    assert before.after_answer(tunnel, "10.8.0.7") == before
-    assert before.after_answer(tunnel, "10.8.0.1").addresses == addresses - {"10.8.0.1"}
-    wifi = link_with({}, WIFI)
-    assert before.after_answer(wifi, "192.168.7.10").addresses == addresses - {"192.168.7.9"}
-    after = FormerUse(addresses, trusted_all=True).after_answer(routed, "192.168.7.10")
-    assert after.addresses == addresses - {"192.168.7.9"}
-    assert after.after_answer(routed, "192.168.7.10") == after
+@pytest.mark.parametrize("row", TABLE, ids=lambda row: row.name)
+def test_a_row_with_the_wrong_verdict_is_noticed(row, cases: list[Case], monkeypatch) -> None:
+    wrong = row._replace(verdict=Verdict.CLOSED if row.verdict.is_open else Verdict.OPEN)
+    monkeypatch.setattr(network_trust, "TABLE", [wrong if one is row else one for one in TABLE])
+    assert broken_promises(cases)
+
+
+@pytest.mark.parametrize("row", TABLE[:-1], ids=lambda row: row.name)
+def test_a_missing_row_is_noticed(row, cases: list[Case], monkeypatch) -> None:
+    monkeypatch.setattr(network_trust, "TABLE", [one for one in TABLE if one is not row])
+    assert broken_promises(cases)
 
 
 @pytest.mark.parametrize(
-    ("hosting", "may_travel"),
+    ("link", "stored", "is_open"),
     [
-        (Hosting(), True),
-        (Hosting(starts_at_boot=True), False),
-        (Hosting(starts_at_boot=True, has_battery=True), True),
-        (Hosting(has_fixed_host=True, has_battery=True), False),
-        (Hosting(is_temporary=True), False),
-        (Hosting(in_container=True), False),
-        (Hosting(in_container=True, has_battery=True, has_network_card=False), False),
-        (Hosting(in_container=True, has_battery=True), True),  # in the laptop's own network
+        (link_in("10.4.5", OWN_ROUTER), f"{OWN_ROUTER} 10.4.5.0/24", True),
+        (link_in("10.4.5", NO_ROUTER), DIRECT_LINK, True),
+        (link_in("10.4.5", OWN_ROUTER), DIRECT_LINK, False),
+        (link_in("10.4.5", NO_ROUTER, Medium.VIRTUAL), DIRECT_LINK, False),
+        (link_in("203.0.113", NO_ROUTER), DIRECT_LINK, False),
+        (link_in("203.0.113", OWN_ROUTER), f"{OWN_ROUTER} 203.0.113.0/24", False),
     ],
 )
-def test_servers_and_containers_never_close(hosting: Hosting, may_travel: bool) -> None:
-    assert hosting.may_travel is may_travel
-
-
-def test_a_server_closes_its_vpns_unless_it_has_only_one_way_in() -> None:
-    assert Hosting(starts_at_boot=True).closes_vpns
-    assert not Hosting(has_fixed_host=True).closes_vpns
-    assert not Hosting(in_container=True, has_network_card=False).closes_vpns
+def test_stored_networks_stay_trusted_unless_they_are_public(link, stored, is_open) -> None:
+    at = Situation(link=link, hosting=Hosting(), chosen=frozenset({stored}))
+    assert row_for(at).verdict.is_open is is_open

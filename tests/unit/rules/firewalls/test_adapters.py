@@ -1,7 +1,7 @@
 """A firewall matters only on the adapters at which the farm's machines arrive."""
 
-from flamenco_p2p.rules.cluster.members import DIRECT_LINK
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
+from flamenco_p2p.rules.cluster.network_links import DIRECT_LINK
 from flamenco_p2p.rules.firewalls.blame import farm_adapters
 
 WIREGUARD = Interface("home", "10.8.0.2", 32)

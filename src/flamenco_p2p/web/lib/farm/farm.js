@@ -42,7 +42,7 @@ import { publish } from './topics.js';
  * @typedef {{line: string, details: string, remedy: string, action: string, button: string, fingerprints: string[]}} Obstacle
  * @typedef {{
  *   farm: string, generation: string, depth: number, term: number, now: string, age_s: number | null,
- *   manager: {id: string, name: string, url: string} | null, nodes: FarmNode[], voters: string[], obstacle?: Obstacle | null, first_network?: {details: string, fingerprints: string[]} | null, addon_is_gone?: boolean,
+ *   manager: {id: string, name: string, url: string} | null, nodes: FarmNode[], voters: string[], obstacle?: Obstacle | null, trust_question?: {line: string, details: string, fingerprints: string[]} | null, addon_is_gone?: boolean,
  *   provisional: boolean, notes: string[], absences?: string[], removed?: boolean, failing_channels?: Record<string, string>, unreachable?: string, disconnected?: string, unplugging?: {text: string, line?: string, is_warning: boolean}, has_provider?: boolean, locked?: boolean, refused?: {name: string, address: string, network: string}[], strangers: {farm: string, name: string, node_name: string, url: string}[]
  * }} Cluster
  */

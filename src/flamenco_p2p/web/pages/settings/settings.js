@@ -217,8 +217,8 @@ class FarmNetworks extends Component {
         <span><strong>${one.name}</strong> <span class="dim">on ${one.node_name}</span></span>
         ${actionButton(acceptFarm, [one])}</li>`)}</ul>` : ''}
       ${networks.length ? html`<h2>Trusted networks</h2><p class="dim">There, everybody can use the farm, and new machines join. Elsewhere it is closed to strangers.</p>
-        <ul class="rows">${repeat(networks, (/** @type {any} */ one) => one.fingerprint, (/** @type {any} */ one) => html`<li><span>${one.network} <span class="dim">${one.interface}</span></span>
-          ${one.is_trusted ? html`<span class="dim">trusted</span> ${actionButton(distrustNetwork, one.can_close ? [one.fingerprint] : [])}` : actionButton(trustNetwork, [one.fingerprint])}</li>`)}</ul>` : ''}`;
+        <ul class="rows">${repeat(networks, (/** @type {any} */ one) => one.fingerprint, (/** @type {any} */ one) => html`<li><span>${one.network} <span class="dim">${one.interface}${one.is_public ? ', public addresses' : ''}</span></span>
+          ${one.is_trusted ? html`<span class="dim">trusted</span> ${actionButton(distrustNetwork, [one.fingerprint])}` : actionButton(trustNetwork, [one.fingerprint])}</li>`)}</ul>` : ''}`;
   }
 }
 
