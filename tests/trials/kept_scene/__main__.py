@@ -10,7 +10,12 @@ from pathlib import Path
 from tests.support.embedded import EMBEDDED_BLENDER
 from tests.trials.holds.__main__ import make_footage
 
-GROUPS = ("safe", "unsafe", "rigs", "properties", "types", "random", "clouds")
+# fmt: off
+GROUPS = (
+    "safe", "unsafe", "rigs", "pairs", "shaders", "properties", "types", "random", "clouds",
+    "volumes",
+)
+# fmt: on
 
 
 def try_group(blender, folder, group, *, count=None, seed=0, only="", unlisted=False):

@@ -7,6 +7,7 @@ import bpy
 from tests.trials.frame_keys import stage
 from tests.trials.frame_keys.properties import all_properties
 from tests.trials.frame_keys.stage import add, add_cube, assign, cube, drive, shade
+from tests.trials.kept_scene import modifiers
 from tests.trials.kept_scene.rich_scene import (
     FRAMES,
     add_ball,
@@ -14,6 +15,7 @@ from tests.trials.kept_scene.rich_scene import (
     add_lamp,
     add_rig,
     add_smile,
+    bake,
     displace,
     move,
     scatter,
@@ -46,11 +48,6 @@ def _walk(body):
     rig = add_rig(body)
     move(rig.pose.bones["Bone"], "rotation_quaternion", (0.9, 0.4, 0, 0))
     return rig
-
-
-def _bake():
-    bpy.ops.wm.save_mainfile()
-    bpy.ops.ptcache.bake_all()
 
 
 def _glowing_stone():
@@ -146,13 +143,13 @@ def baked_cloth(_scene):
     cloth = add_ball("cloth", (0, 0, 2), 1).modifiers.new("cloth", "CLOTH")
     cloth.point_cache.frame_start, cloth.point_cache.frame_end = 3, FRAMES[-2]
     cube().modifiers.new("collision", "COLLISION")
-    _bake()
+    bake()
 
 
 @safe
 def baked_soft_body(_scene):
     add_ball("jelly", (0, 0, 2), 1).modifiers.new("jelly", "SOFT_BODY").point_cache.frame_end = 6
-    _bake()
+    bake()
 
 
 @safe
@@ -160,7 +157,7 @@ def baked_rigid_body(scene):
     add_ball("ball", (0, 0, 3))
     bpy.ops.rigidbody.object_add()
     scene.rigidbody_world.point_cache.frame_end = FRAMES[-2]
-    _bake()
+    bake()
 
 
 @safe
@@ -435,18 +432,6 @@ def with_late_constraint(kind, scene):
     scene.frame_set(1)  # else the viewport would let it act at once
 
 
-def with_deformed_modifier(kind, _scene):
-    """Give a character a modifier, whose other object moves if it has one."""
-    _walk(body := add_ball("body", (1.5, 1.5, 0), 1))
-    _roll(cube())
-    modifier = body.modifiers.new(kind, kind)
-    for name in ("object", "target", "object_from", "object_to", "origin"):
-        with suppress(AttributeError, TypeError):  # it takes no mesh there
-            setattr(modifier, name, cube())
-    with suppress(AttributeError):
-        modifier.vertex_group = "Tip"
-
-
 @unsafe
 def prop_that_is_picked_up_before_its_inverse_is_known(scene):
     with_late_constraint("CHILD_OF", scene)
@@ -456,6 +441,29 @@ def prop_that_is_picked_up_before_its_inverse_is_known(scene):
 def prop_that_is_picked_up(scene):
     with_late_constraint("CHILD_OF", scene)
     cube().constraints[0].set_inverse_pending = False
+
+
+@safe
+def character_with_corrective_smooth(scene):
+    modifiers.on_body(["ARMATURE", "CORRECTIVE_SMOOTH"], scene)
+
+
+@unsafe
+def corrective_smooth_with_changing_weights(scene):
+    modifiers.on_body(["VERTEX_WEIGHT_PROXIMITY", "CORRECTIVE_SMOOTH"], scene)
+
+
+@unsafe
+def character_with_laplacian_deform(scene):
+    modifiers.on_body(["ARMATURE", "LAPLACIANDEFORM"], scene)
+
+
+@safe
+def character_with_smooth_edges_and_a_veil(_scene):
+    body = add_ball("body", (1.5, 1.5, 0), 1)
+    bpy.ops.object.shade_auto_smooth()
+    shade(body, "BsdfPrincipled").inputs["Alpha"].default_value = 0.5
+    _walk(body)
 
 
 @unsafe

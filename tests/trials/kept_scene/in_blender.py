@@ -17,7 +17,7 @@ sys.path.insert(0, str(Path(__file__).parents[3]))
 from tests.trials.frame_keys.properties import all_properties, other_value
 from tests.trials.frame_keys.stage import of_farm
 from tests.trials.holds import scenes as parts
-from tests.trials.kept_scene import cases, rich_scene
+from tests.trials.kept_scene import cases, modifiers, rich_scene, shaders
 from tests.trials.kept_scene.rich_scene import FRAMES, move
 
 safe_scenes = of_farm("kept_scene.safe_scenes")
@@ -26,6 +26,7 @@ call_animation = of_farm("rendering.render_calls").call_animation
 edited_header = import_module("flamenco_p2p_loaded.common.formats.image_metadata").edited_header
 
 RANDOM_SCENES = 300
+safe_scenes.HAS_RACES = False  # this Blender has one thread, and the list must hold without them
 
 
 def render(scene, first, last):
@@ -73,7 +74,8 @@ def compare(name, chance, *, unlisted):
         differ = differing_frames(scene, chance, usual)
     # Some scenes give other pictures each time by themselves.
     is_repeatable = not differ or usual == render(scene, FRAMES[0], FRAMES[-1])
-    return result | {"differ": differ * is_repeatable, "moves": len({*usual.values()}) > 1}
+    moves = len({*usual.values()}) > 1
+    return result | {"differ": differ * is_repeatable, "moves": moves, "repeats": is_repeatable}
 
 
 def of_cases(folder, _chance, some):
@@ -90,9 +92,17 @@ def of_cases(folder, _chance, some):
 def of_rigs(folder, chance):
     constraints = bpy.types.Constraint.bl_rna.properties["type"].enum_items.keys()
     late = [partial(cases.with_late_constraint, kind) for kind in constraints]
-    modifiers = sorted(safe_scenes.MOVING_MODIFIERS)
-    deformed = [partial(cases.with_deformed_modifier, kind) for kind in modifiers]
+    deformed = [partial(modifiers.alone, kind) for kind in modifiers.KINDS]
     return of_cases(folder, chance, [*late, *deformed])
+
+
+def of_named(folder, chance, named):
+    """Try each of very many cases with only one kind of motion."""
+
+    def make(case):
+        case(rich_scene.build_stage(folder, chance.choice(rich_scene.MOTIONS)))
+
+    return ((name, partial(make, case)) for name, case in named())
 
 
 def of_properties(folder, chance):
@@ -166,6 +176,9 @@ def main(folder, group, count, seed, only, unlisted, first=0):
         "unsafe": partial(of_cases, some=cases.UNSAFE),
         "clouds": partial(of_cases, some=cases.CLOUDS),
         "rigs": of_rigs,
+        "shaders": partial(of_named, named=shaders.in_surfaces),
+        "volumes": partial(of_named, named=shaders.in_volumes),
+        "pairs": partial(of_named, named=modifiers.pairs),
         "properties": of_properties,
         "types": of_types,
         "random": of_random,

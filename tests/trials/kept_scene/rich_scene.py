@@ -18,6 +18,11 @@ def move(owner, name, value):
     owner.keyframe_insert(name, frame=5)
 
 
+def bake():
+    bpy.ops.wm.save_mainfile()
+    bpy.ops.ptcache.bake_all()
+
+
 def show_motion(scene, motion):
     scene.render.use_motion_blur = motion == "blurred"
     scene.view_layers[0].use_pass_vector = motion == "vectors"

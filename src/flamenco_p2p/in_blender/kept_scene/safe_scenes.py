@@ -7,6 +7,7 @@ Cycles does not renew everything that changes. So each entry here is one for whi
 from __future__ import annotations
 
 import re
+from collections.abc import Collection, Iterable
 from typing import Any, NamedTuple
 
 import bpy
@@ -15,13 +16,16 @@ from ...common.protocol.keys import NoKeys
 from ...common.tables import timeless_types
 from ..keys import obstacles
 from ..keys.dependency_cycles import has_cycle
-from ..keys.persistent_data import displaces, has_volume, part_that_follows_camera, reads_camera
+from ..keys.persistent_data import displaces, has_volume
 from ..keys.survey import Survey, is_in_use, subdivides_adaptively, used_nodes
 from ..scene import compositor
 from ..scene.judged_settings import used_blocks
+from . import shaders
 from .changes import ChangingPaths, with_users
 
 OLDEST_BLENDER, NEWEST_BLENDER = (4, 5), (5, 3)
+HAS_RACES = not (5, 2, 6) <= bpy.app.version < (5, 3)
+"""Whether Cycles may lose a change or a material while its threads renew shapes and lamps."""
 
 _NAME = r'\["(?:[^"\\]|\\.)*"\]'
 _PLACE = r"location|scale|rotation_(?:euler|quaternion|axis_angle)"
@@ -55,13 +59,16 @@ _OBJECTS = {
     "ARMATURE", "CAMERA", "CURVE", "CURVES", "EMPTY", "FONT", "LATTICE", "LIGHT", "LIGHT_PROBE",
     "MESH", "POINTCLOUD", "SPEAKER", "SURFACE",
 }
-MOVING_MODIFIERS = {
-    "ARMATURE", "ARRAY", "BEVEL", "BOOLEAN", "CAST", "CLOTH", "COLLISION", "CORRECTIVE_SMOOTH",
-    "CURVE", "DATA_TRANSFER", "DISPLACE", "EDGE_SPLIT", "HOOK", "LAPLACIANDEFORM",
-    "LAPLACIANSMOOTH", "LATTICE", "MASK", "MESH_DEFORM", "MIRROR", "MULTIRES", "NODES",
-    "NORMAL_EDIT", "SCREW", "SHRINKWRAP", "SIMPLE_DEFORM", "SMOOTH", "SOFT_BODY", "SOLIDIFY",
-    "SUBSURF", "SURFACE_DEFORM", "TRIANGULATE", "UV_PROJECT", "UV_WARP", "VERTEX_WEIGHT_EDIT",
-    "VERTEX_WEIGHT_MIX", "VERTEX_WEIGHT_PROXIMITY", "WARP", "WAVE", "WEIGHTED_NORMAL", "WELD",
+_KEEPING_WEIGHTS_AND_FACES = {
+    "ARMATURE", "CAST", "CLOTH", "COLLISION", "CORRECTIVE_SMOOTH", "CURVE", "DISPLACE", "HOOK",
+    "LAPLACIANSMOOTH", "LATTICE", "MESH_DEFORM", "MULTIRES", "SHRINKWRAP", "SIMPLE_DEFORM",
+    "SMOOTH", "SOFT_BODY", "SUBSURF", "SURFACE_DEFORM", "WARP", "WAVE",
+}
+"""These modifiers give the same vertex weights and faces in each frame."""
+MOVING_MODIFIERS = _KEEPING_WEIGHTS_AND_FACES | {
+    "ARRAY", "BEVEL", "BOOLEAN", "DATA_TRANSFER", "EDGE_SPLIT", "MASK", "MIRROR", "NODES",
+    "NORMAL_EDIT", "SCREW", "SOLIDIFY", "TRIANGULATE", "UV_PROJECT", "UV_WARP",
+    "VERTEX_WEIGHT_EDIT", "VERTEX_WEIGHT_MIX", "VERTEX_WEIGHT_PROXIMITY", "WEIGHTED_NORMAL", "WELD",
     "WIREFRAME",
 }
 """The modifiers of an object that may move."""
@@ -72,6 +79,7 @@ _CONSTRAINTS = {
     "MAINTAIN_VOLUME", "PIVOT", "SHRINKWRAP", "SPLINE_IK", "STRETCH_TO", "TRACK_TO", "TRANSFORM",
 }
 # fmt: on
+_SHAPELESS = ("ARMATURE", "CAMERA", "EMPTY", "LATTICE", "LIGHT", "LIGHT_PROBE", "SPEAKER")
 _STILL_MODIFIERS = timeless_types.MODIFIERS | {"PARTICLE_SYSTEM"}
 _STILL_IMAGES = ("FILE", "GENERATED", "TILED", "VIEWER")
 
@@ -106,21 +114,58 @@ def check_safety(scene: Any) -> Watched:
     for block in blocks:
         _check_kind(block)
     _check_properties(survey)
-    users = bpy.data.user_map()
-    moving = with_users(filter(_may_change, blocks), users)
+    motion = _Motion(scene, blocks)
+    moving = motion.blocks
     for block in blocks:
         if isinstance(block, bpy.types.Object):
             _check_object(block, may_move=block in moving)
         elif isinstance(block, (bpy.types.Material, bpy.types.World, bpy.types.Light)):
-            _check_shader(block, moving, users)
+            _check_shader(block, motion)
     _check_particle_hair(survey.objects)
     animations = ((block, getattr(block, "animation_data", None)) for block in survey.blocks)
     objects = [obj for obj in survey.objects if obj in moving]
+    _check_races(objects)
     return Watched(
         driven=[block for block, animation in animations if animation and animation.drivers],
-        with_nodes=[obj for obj in objects if any(one.type == "NODES" for one in obj.modifiers)],
+        with_nodes=list(filter(_has_nodes, objects)),
         blurred=_with_instances(objects) if scene.render.use_motion_blur else [],
     )
+
+
+class _Motion:
+    """`blocks`: those that Blender may evaluate again for a frame."""
+
+    def __init__(self, scene: Any, used: list[Any]) -> None:
+        self._users = bpy.data.user_map()
+        self.blocks = with_users(filter(_may_change, used), self._users)
+        objects = {block for block in used if isinstance(block, bpy.types.Object)}
+        for layer in scene.view_layers:
+            if layer.material_override is not None:
+                self._users[layer.material_override] |= objects
+
+    def shapes_with(self, blocks: Iterable[Any]) -> set[Any]:
+        """Return the objects that may show one of some materials or objects."""
+        found = with_users(blocks, self._users)
+        return {one for one in found if isinstance(one, bpy.types.Object) and _has_shape(one)}
+
+    def reaches(self, blocks: Collection[Any]) -> bool:
+        """Return whether one of some data-blocks may change, or an object that shows it."""
+        return not self.blocks.isdisjoint([*blocks, *self.shapes_with(blocks)])
+
+
+def _has_shape(obj: Any) -> bool:
+    return bool(obj.type not in _SHAPELESS or obj.instance_collection or _has_nodes(obj))
+
+
+def _has_nodes(obj: Any) -> bool:
+    return any(modifier.type == "NODES" for modifier in obj.modifiers)
+
+
+def _check_races(moving: list[Any]) -> None:
+    """Even one thread that renews a shape or a lamp races with the one that has started it."""
+    for obj in moving if HAS_RACES else ():
+        is_renewed = obj.type == "LIGHT" or _has_shape(obj)
+        _require(not is_renewed, f"the moving “{obj.name}” in Blender {bpy.app.version_string}")
 
 
 def _with_instances(objects: list[Any]) -> list[Any]:
@@ -173,10 +218,8 @@ def _may_change(block: Any) -> bool:
     if any(getattr(owner, "animation_data", None) for owner in owners):
         return True
     if isinstance(block, bpy.types.GeometryNodeTree):
-        return any(map(_reads_time_or_camera, filter(is_in_use, block.nodes))) or any(
-            getattr(item, "default_input", "VALUE") not in timeless_types.DEFAULT_INPUTS
-            for item in block.interface.items_tree
-        )
+        nodes = filter(is_in_use, block.nodes)
+        return any(map(_reads_time_or_camera, nodes)) or shaders.has_timed_input(block)
     if not isinstance(block, bpy.types.Object):
         return False
     has_timed_modifier = any(one.type not in _STILL_MODIFIERS for one in block.modifiers)
@@ -194,14 +237,23 @@ def _check_object(obj: Any, *, may_move: bool) -> None:
     _require(not obj.pose or obj.pose.ik_solver == "LEGACY", f"the IK solver of “{obj.name}”")
     has_copies = obj.instance_type in ("VERTS", "FACES")
     _require(not (may_move and has_copies), f"the moving instances of “{obj.name}”")
-    for modifier in obj.modifiers:
-        title = f"the modifier “{modifier.name}” of “{obj.name}”"
-        _require(not subdivides_adaptively(obj, modifier), title)
-        _require(not may_move or modifier.type in MOVING_MODIFIERS, title)
+    _check_modifiers(obj, may_move=may_move)
     for owner in (obj, *(obj.pose.bones if obj.pose else ())):
         for constraint in owner.constraints:
             is_listed = constraint.type in _CONSTRAINTS and not _measures_at_first_use(constraint)
             _require(is_listed, f"the constraint “{constraint.name}” of “{owner.name}”")
+
+
+def _check_modifiers(obj: Any, *, may_move: bool) -> None:
+    gets_same_mesh = True
+    for modifier in obj.modifiers:
+        title = f"the modifier “{modifier.name}” of “{obj.name}”"
+        _require(not subdivides_adaptively(obj, modifier), title)
+        if may_move:
+            _require(modifier.type in MOVING_MODIFIERS, title)
+            # This one computes its correction from the weights and faces of its first frame.
+            _require(gets_same_mesh or modifier.type != "CORRECTIVE_SMOOTH", title)
+        gets_same_mesh &= modifier.type in _KEEPING_WEIGHTS_AND_FACES
 
 
 def _measures_at_first_use(constraint: Any) -> bool:
@@ -214,16 +266,28 @@ def _measures_at_first_use(constraint: Any) -> bool:
     return lacks_distance or lacks_length or getattr(constraint, "set_inverse_pending", False)
 
 
-def _check_shader(block: Any, moving: set[Any], users: dict[Any, set[Any]]) -> None:
-    """Cycles displaces a mesh and measures a volume only once, so these must stand still."""
-    if part := part_that_follows_camera(block):
-        raise Unsafe(f"{part} of “{block.name}”")
+def _check_shader(block: Any, motion: _Motion) -> None:
+    """Require that nothing varies from which Cycles computes something beforehand."""
+    nodes, title = used_nodes(block.node_tree), f"“{block.name}”"
+    for node in nodes:
+        _require(shaders.is_listed(node), f"the node “{node.name}” of {title}")
+    varies = any(map(shaders.varies, nodes))
     if displaces(block) or has_volume(block):
-        shown_on = (one for one in with_users([block], users) if isinstance(one, bpy.types.Object))
-        follows_camera = any(map(reads_camera, used_nodes(block.node_tree)))
-        is_still = not follows_camera and moving.isdisjoint([block, *shown_on])
         part = "displacement" if displaces(block) else "volume"
-        _require(is_still, f"the moving {part} of “{block.name}”")
+        _require(not varies and not motion.reaches([block]), f"the moving {part} of {title}")
+    # If an object moves that the world's shader follows, Cycles does compute its light again.
+    if isinstance(block, bpy.types.World) and block.cycles.sampling_method != "NONE":
+        _require(not varies, f"the changing light of {title}")
+    if any(map(shaders.may_be_transparent, nodes)):
+        hairy = list(filter(_may_have_hair, motion.shapes_with([block])))
+        changes = varies or block in motion.blocks or motion.reaches(hairy)
+        _require(not (hairy and changes), f"the changing shadow of transparent hair with {title}")
+
+
+def _may_have_hair(obj: Any) -> bool:
+    """Cycles does not show the curves that geometry nodes make on a mesh object."""
+    has_curves = obj.type == "CURVES" or (obj.type != "MESH" and _has_nodes(obj))
+    return bool(has_curves or obj.particle_systems)
 
 
 def _check_particle_hair(objects: list[Any]) -> None:

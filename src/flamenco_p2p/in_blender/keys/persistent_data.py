@@ -33,7 +33,7 @@ def _kept_part(block: Any) -> str:
         return "the displacement"
     if any(map(_shows_first_image, used_nodes(block.node_tree))):
         return "the moving image without Auto Refresh"
-    return part_that_follows_camera(block)
+    return _part_that_follows_camera(block)
 
 
 def displaces(block: Any) -> bool:
@@ -45,7 +45,7 @@ def has_volume(block: Any) -> bool:
     return _has_output(used_nodes(block.node_tree), "Volume")
 
 
-def part_that_follows_camera(block: Any) -> str:
+def _part_that_follows_camera(block: Any) -> str:
     """Name what Cycles measures only once: where a volume is dense, or the world is bright."""
     if any(map(reads_camera, used_nodes(block.node_tree))):
         if has_volume(block):

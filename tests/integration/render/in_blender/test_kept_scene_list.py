@@ -28,16 +28,28 @@ def test_no_shot_is_kept_that_cycles_may_get_wrong(
     assert [one["name"] for one in results if not one["obstacle"]] == []
 
 
-@pytest.mark.parametrize("case", ["animated_simplify, sharp", "displaced_object_that_moves, sharp"])
-def test_the_comparison_notices_what_cycles_does_not_renew(
-    forked_embedded: BlenderProgram, tmp_path: Path, case: str
+@pytest.mark.parametrize(
+    ("group", "case"),
+    [
+        ("unsafe", "animated_simplify, sharp"),
+        ("unsafe", "displaced_object_that_moves, sharp"),
+        ("unsafe", "corrective_smooth_with_changing_weights, sharp"),
+        ("shaders", "distance in group in hair's alpha"),
+        ("shaders", "layer's path in colour"),
+        ("shaders", "position in override in displacement"),
+    ],
+)
+def test_what_cycles_does_not_renew_is_noticed_and_not_listed(
+    forked_embedded: BlenderProgram, tmp_path: Path, group: str, case: str
 ) -> None:
-    (result,) = try_group(forked_embedded.argv, tmp_path, "unsafe", only=case, unlisted=True)
+    (result,) = try_group(forked_embedded.argv, tmp_path, group, only=case, unlisted=True)
     assert result["differ"]
+    assert result["obstacle"]
 
 
 @pytest.mark.parametrize(
-    ("group", "only", "count"), [("properties", ".location", 6), ("random", "", 20)]
+    ("group", "only", "count"),
+    [("properties", ".location", 6), ("random", "", 20), ("shaders", "", 10), ("pairs", "", 6)],
 )
 def test_no_scene_of_a_sample_is_kept_wrongly(
     forked_embedded: BlenderProgram, tmp_path: Path, group: str, only: str, count: int

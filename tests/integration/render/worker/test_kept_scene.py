@@ -106,6 +106,16 @@ def test_a_flight_is_prepared_twice_and_checked_once(shot: Shot, frames: Iterabl
     assert shot.has_blenders_files()
 
 
+@pytest.mark.each_wheel
+def test_a_moving_object_is_only_kept_by_a_blender_without_races(
+    shot: Shot, forked_embedded: BlenderProgram
+) -> None:
+    shot.render(BLURRED_BALL, range(1, 5))
+    is_mended = (5, 2, 6) <= forked_embedded.version < (5, 3)
+    assert bool(shot.kept_frames) == is_mended, shot.log
+    assert ("the moving “Cube” in Blender" in shot.log) != is_mended
+
+
 def test_a_blurred_object_that_comes_to_rest_has_blenders_shading(shot: Shot) -> None:
     shot.render(BLURRED_BALL)
     assert (shot.kept_frames, shot.log.count(CHECKED)) == (8, 1), shot.log
