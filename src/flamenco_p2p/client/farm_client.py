@@ -80,8 +80,6 @@ class FarmClient(
         """Trust these networks: new nodes on them join the farm by themselves."""
         await self.send(routes.ADD_TRUSTED_NETWORKS, body={"fingerprints": list(fingerprints)})
 
-    add_homes = add_trusted_networks  # its released name
-
     async def reach(self, port: int) -> AnyJson:
         """Return whether the node can connect to this port of the calling machine."""
         return await self._json(routes.CHECK_REACHABILITY, query={"port": port})

@@ -61,8 +61,6 @@ class FileMethods(BaseClient):
         held = [{"job_id": job, "how": "held"}]
         await self.send(routes.REPORT_FILE_LOCATIONS, body={"node": node, "held": held})
 
-    say_held = report_job_files  # its released name
-
     async def tell_holdings(self, holdings: Holdings) -> None:
         """Report which files of jobs a node has, and which it has no longer."""
         await self.send(routes.REPORT_FILE_LOCATIONS, body=holdings)

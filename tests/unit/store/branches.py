@@ -33,6 +33,7 @@ class Branch(FarmOnPaper):
         path = trunk.path.with_name(f"{trunk.path.stem}-{number}.db")
         path.write_bytes(trunk.state.db.serialize())
         super().__init__(path, level_of(trunk.state.db))
+        trunk.branches.append(self)
         self.log = list(trunk.log)
         self.known = len(trunk.log)
         self.number = number

@@ -98,6 +98,7 @@ class FarmOnPaper:
         self.events: list[Event] = []
         self._ticks = 0
         self._last_id = 0
+        self.branches: list[FarmOnPaper] = []
 
     # --- history
 
@@ -159,7 +160,9 @@ class FarmOnPaper:
         self.state = FarmState(self.path)
 
     def close(self) -> None:
-        """Close the database."""
+        """Close this farm and its branches."""
+        for branch in self.branches:
+            branch.close()
         if self._reader is not None:
             self._reader.close()
             self._reader = None

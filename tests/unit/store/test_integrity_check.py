@@ -2,6 +2,7 @@
 
 import sqlite3
 from collections.abc import AsyncIterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -19,7 +20,7 @@ class Node:
 
     def __init__(self, folder: Path) -> None:
         self.path = folder / "farm.db"
-        with sqlite3.connect(self.path) as db:
+        with closing(sqlite3.connect(self.path)) as db, db:
             rows = [(f"name {number}" * 20,) for number in range(1000)]
             db.execute("CREATE TABLE jobs (name TEXT)")
             db.executemany("INSERT INTO jobs VALUES (?)", rows)

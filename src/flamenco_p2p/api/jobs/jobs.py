@@ -189,8 +189,8 @@ async def _pages(farm: Farm, job_ids: Sequence[JobId] | None) -> AsyncIterator[S
             yield page
             last = page[-1].id
     else:
-        for ids in batched(job_ids, PAGE_SIZE):
-            yield await farm.manager.job_reports.lists.jobs(ids)
+        for some in batched(job_ids, PAGE_SIZE):
+            yield await farm.manager.job_reports.lists.jobs(some)
 
 
 async def fetch_job(farm: Farm, job_id: JobId) -> wire.Job:
