@@ -9,26 +9,22 @@
 # For a locked farm, add `--env FLAMENCO_P2P_CODE=LINK` after `run`, with a link of the role
 # "everything". Do not build the link into the image.
 
-# Blender's wheels need Python 3.13, which this Debian has.
-FROM docker.io/library/debian:trixie-slim AS packages
+FROM docker.io/library/python:3.15-slim-trixie AS packages
 # Blender needs these libraries even without a screen; EEVEE needs Mesa where there is no card.
 # The host's ROCm, for AMD cards, loads libnuma.
 # A machine id would differ in each image, and a node would take its own data for a copy.
 RUN apt-get update \
- && apt-get install -y --no-install-recommends ca-certificates curl python3-venv tini \
+ && apt-get install -y --no-install-recommends ca-certificates curl tini \
     libx11-6 libxrender1 libxfixes3 libxi6 libxkbcommon0 libsm6 libice6 libgl1 libegl1 libgl1-mesa-dri \
     libnuma1 \
  && rm -rf /var/lib/apt/lists/* /etc/machine-id /var/lib/dbus/machine-id \
  && useradd --uid 1000 --home-dir /data farm
-# The packages come before the program, so that a new version seldom downloads Blender again.
-ARG BLENDER=5.2
 COPY downloads/packages.txt /opt/farm/packages.txt
 RUN test "$(uname -m)" = x86_64 \
  || { echo "Blender does not run in this image. Build it with --platform linux/amd64."; exit 1; }
 RUN python3 -m venv /opt/farm \
  && /opt/farm/bin/pip install --no-cache-dir --requirement /opt/farm/packages.txt \
- && /opt/farm/bin/pip install --no-cache-dir "bpy==$BLENDER.*" imageio-ffmpeg openexr \
- && /opt/farm/bin/python -c "import bpy"
+ && /opt/farm/bin/pip install --no-cache-dir imageio-ffmpeg openexr
 
 FROM packages AS build
 COPY . /source
@@ -38,6 +34,17 @@ RUN /opt/farm/bin/pip install --no-cache-dir --no-deps --root /program /source \
 
 FROM packages
 COPY --from=build /program/opt/farm /opt/farm
+# Blender has a Python of its own. With the cache, a new version of the program seldom downloads
+# them again. pip has nothing to do, unless BLENDER names another series than the fetched one.
+ARG BLENDER=5.2
+RUN --mount=type=cache,target=/fetched \
+    XDG_DATA_HOME=/fetched /opt/farm/bin/flamenco-p2p fetch-blender >/fetched/said \
+ && python=$(tail -n 1 /fetched/said) \
+ && cp -r "${python%/bin/*}" /opt/blender \
+ && ln -s "${python##*/}" /opt/blender/bin/python \
+ && /opt/farm/bin/pip --python /opt/blender/bin/python install --no-cache-dir "bpy==$BLENDER.*" \
+ && /opt/blender/bin/python -c "import bpy"
+ENV FLAMENCO_P2P_EMBEDDED_PYTHON=/opt/blender/bin/python
 # The file IMAGE tells the program that only a new image updates it.
 # All users may write to /data, so that the container can run as any user of its host.
 RUN touch /opt/farm/IMAGE && mkdir --mode 1777 /data

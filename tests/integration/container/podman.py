@@ -7,6 +7,7 @@ import ssl
 import subprocess
 from pathlib import Path
 
+from downloads import conda_forge
 from downloads.retries import tries
 from tests.integration.network.lab.namespaces import NAMED, ROOT, run
 
@@ -35,7 +36,8 @@ lock_type = "file"
 network_backend = "netavark"
 network_config_dir = "{folder}/networks"
 """
-PIP_SETTINGS = "[global]\ncert = /etc/pip-certificates.crt\nretries = 8\ntimeout = 120\n"
+CERTIFICATES = "/etc/pip-certificates.crt"
+PIP_SETTINGS = f"[global]\ncert = {CERTIFICATES}\nretries = 8\ntimeout = 120\n"
 
 
 class Podman:
@@ -64,7 +66,7 @@ class Podman:
         self.run("build", *options, "--tag", image, "--file", dockerfile, context)
 
     def build_example(self, image: str) -> None:
-        """Build `examples/Dockerfile`, on a base from this machine's mirror of Debian."""
+        """Build `examples/Dockerfile`, on a base from the mirrors of Debian and conda-forge."""
         for _ in tries():  # a download may break; finished steps are kept
             try:
                 self._import_base()
@@ -75,24 +77,29 @@ class Podman:
 
     def _import_base(self) -> None:
         """Make the image that the Dockerfile begins with, unless it exists."""
-        base = re.search(r"(?m)^FROM (\S+/debian:(\w+)-slim)", DOCKERFILE.read_text())
+        base = re.search(r"(?m)^FROM (\S+/python:([\d.]+)-slim-(\w+))", DOCKERFILE.read_text())
         sources = run("apt-get", "--print-uris", "update")
         mirror = re.search(r"(?m)^'(\S+/debian)/dists/", sources)
-        assert base is not None, "the Dockerfile does not begin with Debian"
+        assert base is not None, "the Dockerfile does not begin with Python on Debian"
         assert mirror is not None, "apt knows no mirror of Debian on this machine"
         if subprocess.call([*self._command, "image", "exists", base[1]]) == 0:
             return
         # A studio's proxy may have its own certificate, which only this machine trusts.
         (added := self.folder / "added" / "etc").mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(ssl.get_default_verify_paths().cafile, added / "pip-certificates.crt")
+        shutil.copyfile(ssl.get_default_verify_paths().cafile, added / Path(CERTIFICATES).name)
         (added / "pip.conf").write_text(PIP_SETTINGS)
         (added / "machine-id").write_text(os.urandom(16).hex())  # as some packages leave one
+        conda_forge.install([f"python={base[2]}"], self.folder / "python")
         archive = self.folder / "base.tar"
         run(
             "env", f"TMPDIR={self.folder}", "mmdebstrap", "--variant=minbase", f"--keyring={KEYS}",
             '--aptopt=Acquire::Retries "5"', "--dpkgopt=force-unsafe-io",
-            f"--customize-hook=sync-in {added} /etc", base[2], str(archive), mirror[1],
+            f"--customize-hook=sync-in {added} /etc",
+            f"--customize-hook=copy-in {self.folder}/python /opt",
+            '--customize-hook=ln -s /opt/python/bin/python3 "$1/usr/local/bin/python3"',
+            base[3], str(archive), mirror[1],
         )  # fmt: skip
         path = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-        self.run("import", "--change", f"ENV {path}", archive, base[1])
+        variables = (f"--change=ENV {one}" for one in (path, f"SSL_CERT_FILE={CERTIFICATES}"))
+        self.run("import", *variables, archive, base[1])
         archive.unlink()
