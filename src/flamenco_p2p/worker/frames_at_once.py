@@ -50,7 +50,7 @@ class FrameCost(NamedTuple):
     draws: bool = False  # True if EEVEE or Workbench has rendered the frame.
     card_assists: bool = False  # True if the processor renders, and a card composites or draws.
     waiting_share: float = 0.0  # Cycles spends this share of a frame on preparing and saving.
-    needs_one_blender: bool = False  # True if leaving out frames could change the picture.
+    needs_one_blender: bool = False  # True if each Blender would render the others' frames, too.
 
     @property
     def uses_card(self) -> bool:

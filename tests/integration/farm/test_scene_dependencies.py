@@ -184,14 +184,6 @@ def test_a_collection_that_was_renamed_in_its_library_is_reported(projects: Path
     assert f"“{library}” no longer has the linked collection “set”" in problem.sentence
 
 
-async def test_a_compositor_that_needs_earlier_frames_is_reported(
-    projects: Path, tmp_path: Path
-) -> None:
-    needed = await scan_blend(projects / "warnings/shot.blend", tmp_path, scene="stacked")
-    (problem,) = (one for one in needed.problems if one.kind == "earlier")
-    assert problem.path.endswith("stack/sum_0001.png")
-
-
 async def test_only_the_rendered_scene_is_checked(projects: Path, tmp_path: Path) -> None:
     needed = await scan_blend(projects / "warnings/shot.blend", tmp_path, scene="other")
     assert {(one.kind, one.used_by) for one in needed.blocking_problems} == {

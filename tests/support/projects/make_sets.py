@@ -59,6 +59,17 @@ bpy.app.handlers.render_init.append(begin)
 bpy.app.handlers.frame_change_pre.append(count)
 bpy.app.handlers.render_post.append(turn)
 """
+COUNTS_IN_A_DRIVER = """
+import bpy
+
+frames = set()
+
+def seen(frame):
+    frames.add(frame)
+    return len(frames)
+
+bpy.app.driver_namespace["seen"] = seen
+"""
 REBUILDS_AN_OBJECT = """
 import bpy
 
@@ -226,6 +237,47 @@ def fur():
     settings.type, settings.count, settings.hair_length = "HAIR", 40, 2
     settings.radius_scale = 0.3
     animate(cube, "scale", (0.3, 1, 1), (3, 1, 1))
+
+
+def counting():
+    """Let a driver remember how many frames it has seen."""
+    add_text(COUNTS_IN_A_DRIVER).as_module()
+    scene.camera.driver_add("delta_location", 2).driver.expression = "seen(frame) / 20"
+
+
+def rock():
+    """Let the cube roll through a displacement that is fixed in the world."""
+    cube, material = scene.objects["Cube"], bpy.data.materials["Material"]
+    cube.modifiers.new("", "SUBSURF").render_levels = 3
+    animate(cube, "location", (-2, 0, 0), (2, 0, 0))
+    owner = material if hasattr(material, "displacement_method") else material.cycles
+    owner.displacement_method, tree = "DISPLACEMENT", material.node_tree
+    kinds = ("NewGeometry", "TexNoise", "Displacement")
+    place, noise, push = (tree.nodes.new(f"ShaderNode{kind}") for kind in kinds)
+    tree.links.new(place.outputs["Position"], noise.inputs["Vector"])
+    tree.links.new(noise.outputs[0], push.inputs["Height"])
+    tree.links.new(push.outputs[0], tree.nodes["Material Output"].inputs["Displacement"])
+    scene.cycles.samples = 3
+
+
+def trails(path="//alone/passes/graded0001.png"):
+    """Let the compositor mix each frame with a file of the frame before."""
+    tree = getattr(scene, "node_tree", None) or bpy.data.node_groups["own"]
+    earlier, mix = map(tree.nodes.new, ("CompositorNodeImage", "CompositorNodeAlphaOver"))
+    earlier.image = bpy.data.images.new("earlier", 1, 1)
+    earlier.image.source, earlier.image.filepath = "SEQUENCE", path
+    earlier.frame_duration, earlier.frame_start, earlier.frame_offset = LAST_FRAME, 1, -1
+    below, above = (one for one in mix.inputs if one.type == "RGBA")
+    next(one for one in mix.inputs if one.type == "VALUE").default_value = 0.5
+    links = list(tree.nodes["Render Layers"].outputs[0].links)
+    tree.links.new(links[0].from_socket, below)
+    tree.links.new(earlier.outputs[0], above)
+    for target in [link.to_socket for link in links]:
+        tree.links.new(mix.outputs[0], target)
+
+
+def echo():
+    trails("//alone/0001.png")
 
 
 def sparks():

@@ -16,7 +16,7 @@ from typing import Any
 import bpy
 
 sys.path.append(str(Path(__file__).parent))
-from in_blender import add_camera, add_compositor, add_file_output
+from in_blender import add_camera
 
 
 def missing_image(name: str) -> Any:
@@ -150,19 +150,6 @@ def bake_override(scene: Any, path: Path) -> None:
     bpy.ops.ptcache.bake_all(bake=True)
 
 
-def add_to_earlier_frames(scene: Any, folder: Path) -> None:
-    """Let the compositor read what it saves, and a sequence of other pictures beside it."""
-    scene.camera = bpy.data.objects["eye"]
-    tree, source = add_compositor(scene)
-    add_file_output(tree, source, f"{folder}/", "sum_")
-    folder.mkdir()
-    for name in ("sum_", "plate_"):
-        (folder / f"{name}0001.png").touch()
-        node = tree.nodes.new("CompositorNodeImage")
-        node.image = bpy.data.images.load(str(folder / f"{name}0001.png"))
-        node.image.source = "SEQUENCE"
-
-
 def bake_to_disk(path: Path) -> None:
     cache = add_cloth("flag", start_file().collection).point_cache
     bpy.ops.wm.save_as_mainfile(filepath=str(path))
@@ -208,7 +195,6 @@ def main(folder: Path) -> None:
     other = add_square("other scene", bpy.data.scenes.new("other").collection)
     simulate_body(other, "ACTIVE")
     simulate_body(bpy.data.objects["needed"], "PASSIVE")  # nothing moves
-    add_to_earlier_frames(bpy.data.scenes.new("stacked"), folder / "stack")
     add_cloth("not baked", visible)
     add_zone("needed in a zone", bpy.data.objects["not baked"])
     add_cloth("switched off", visible).show_render = False

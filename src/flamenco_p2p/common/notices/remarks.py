@@ -10,6 +10,7 @@ from .table import row
 _REPORTS = "rendering#what-blender-reports"
 _MISSING = "blender#missing-textures-and-other-warnings"
 _COPIED = "files#what-is-copied-with-a-job"
+_EARLIER = "rendering#frames-that-depend-on-earlier-ones"
 _RESULTS = "files#how-results-arrive"
 _VIDEOS = "rendering#videos"
 
@@ -40,9 +41,13 @@ SCENE_DIFFERS = row("scene-differs", "All frames are rendered, as a check found 
     "and the scene is now prepared for each frame.", section="rendering#cycles-keeps-the-scene")
 FAILED_CHECKS = frozenset({KEPT_DIFFERS, SCENE_DIFFERS})
 """After one of these, a job takes no shortcuts."""
-SIMULATION_MAY_DIFFER = row("simulation-may-differ", "A simulation may jump between frames",
-    "A machine could not repeat an unbaked simulation exactly, so it may jump between frames. "
-    "Bake it, and render again.", section="rendering#frames-that-depend-on-earlier-ones")
+REHEARSED = row("rehearsed", "Machines first render earlier frames with one sample",
+    "Each frame depends on the renders before it, because of {why}. So a machine first renders "
+    "the frames that it leaves out with one sample, which takes some time.", section=_EARLIER)
+REHEARSED_IN_FULL = row("rehearsed-in-full", "More machines do not make this job faster",
+    "Each frame depends on the renders before it, because of {why}. So a machine first renders "
+    "all frames that it leaves out, and more machines do not make the job faster.",
+    section=_EARLIER)
 BAKE_STOPPED = row("bake-stopped", "A bake lacks frames",
     "The bake of “{what}” lacks frames, so its simulation may stand still. Blender stops "
     "simulating if the number of vertices changes, for example. Move such modifiers below the "

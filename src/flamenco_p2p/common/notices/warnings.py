@@ -81,7 +81,7 @@ BUILT_PATH = _informs("built", "built-path", "A whole folder is copied", _BUILDS
     "No action is needed: the farm copies the whole folder.")
 FULL_FOLDER = _lasts("folder", "full-folder", "A folder is not copied",
     _BUILDS + " It has too many files to copy them unasked.",
-    "If frames need its files, name it in “Also Copy” (--with-folder).")
+    "A job that lacks one of them stops. To avoid that, name it in “Also Copy” (--with-folder).")
 OUTSIDE = _informs("outside", "outside", "Files are outside of the project", _OUTSIDE,
     "No action is needed: the farm copies these files, too.")
 OUTSIDE_FOR_SCRIPT = _informs("outside", "outside-for-script", "Files are outside of the project",
@@ -174,10 +174,6 @@ SEVERAL_UNBAKED = _lasts("unbaked", "several-unbaked", "{count} simulations are 
 UNBAKED_BODIES = _lasts("unbaked", "unbaked-bodies", "The rigid bodies are not baked",
     "The simulation of the rigid bodies of the {used_by} is not baked: Blender does not "
     "simulate them while it renders, so they may not move.", _BAKE)
-READS_EARLIER = _lasts("earlier", "reads-earlier", "The compositor reads earlier frames",
-    "The compositor of the {used_by} reads the results of earlier frames (“{path}”), "
-    "which other machines render.",
-    "Render this scene in Blender, or save the layers here and compose them afterwards.")
 NOT_KEPT = _lasts("kept", "not-kept", "No frame is kept",
     "All frames are rendered, as none can be kept. {why}")
 SOME_NOT_KEPT = _lasts("kept", "some-not-kept", "Some frames are rendered instead of kept",

@@ -117,7 +117,7 @@ class RenderAnswer(NamedTuple):
     cards: int
     can_reopen: bool  # opening the file again would leave nothing of these frames
     draws: bool = False  # the engine is EEVEE or Workbench
-    needs_all_frames: bool = False  # leaving some to another Blender could change the picture
+    needs_all_frames: bool = False  # it would have to rehearse those of another Blender
     card_assists: bool = False  # the processor renders, and a card composites or draws
     frame_s: float = 0.0  # a steady frame, or an estimate of it
     costs: CostFacts | None = None

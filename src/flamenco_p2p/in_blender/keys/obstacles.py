@@ -7,11 +7,12 @@ from typing import Any
 
 import bpy
 
-from ...common.protocol.keys import NoKeys
+from ...common.protocol.keys import NeedsEarlierFrames, NoKeys
 from ...common.tables import timeless_types
 from ...common.tables.engines import BUILT_IN_ENGINES, NEWEST_DENOISER
 from ..handlers import is_ours
 from ..scene.animation import action_users, is_animated, played_curves
+from ..scene.feedback import find_feedback
 from ..scene.sequencer import renders_sequencer, top_strips
 from ..scripts.script_memory import is_of_addon
 from .driver_obstacles import check_drivers
@@ -63,6 +64,8 @@ def check_scene(scene: Any) -> None:
     render = scene.render
     _require(render.engine in BUILT_IN_ENGINES, f"the render engine {render.engine}")
     check_sampling(scene, render.engine)
+    if find_feedback(scene):
+        raise NeedsEarlierFrames("a compositor that reads its earlier frames")
     for strip in top_strips(scene) if render.use_sequencer else ():
         if strip.type != "SOUND":
             is_keyed = is_animated(scene, strip.path_from_id("mute"))

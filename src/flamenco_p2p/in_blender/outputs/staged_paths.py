@@ -54,6 +54,12 @@ def stage_outputs(
     watch_reading()
 
 
+def discard_further_frames() -> None:
+    """Delete the staged files of each frame, until `stage_outputs` is called again."""
+    if _staging is not None:
+        _staging.discards = True
+
+
 def is_outdated(path: Path) -> bool:
     return _staging is not None and os.path.abspath(path) in _staging.outdated
 
@@ -64,6 +70,11 @@ def is_retouch(path: Path) -> bool:
         return False
     with watched_files().unwatched():
         return Writer.for_shared(path.parent).is_retouch(path)
+
+
+def real_property(owner: Any, name: str) -> Any:
+    """Return a property or method as Blender's own code sees it."""
+    return _read(owner, name)
 
 
 def read_property(owner: Any, name: str) -> Any:
@@ -129,6 +140,7 @@ class _Staging:
         self._scene: Any = None  # of the outermost render
         self._depth = 0
         self._stages_frames = False
+        self.discards = False
         self._handlers: list[tuple[list[Any], Any]] = []
         for event, method in {
             "render_init": self.begin,
@@ -210,7 +222,9 @@ class _Staging:
     def _end_frame(self, scene: Any) -> None:
         is_asked = not self._frames or scene.frame_current in self._frames
         is_growing = scene.render.is_movie_format
-        if self._depth == 1 and is_asked and not is_growing:
+        if self._depth == 1 and self.discards:
+            self._discard()
+        elif self._depth == 1 and is_asked and not is_growing:
             self._try_to_put_in_place()
 
     def _complete(self, _: Any) -> None:
@@ -220,10 +234,14 @@ class _Staging:
 
     def cancel(self, _: Any) -> None:
         """Delete the files of a frame that has failed; later frames would take them along."""
-        with watched_files().unwatched():
-            for folder in self._folders if self._depth == 1 else ():
-                discard_staged(folder)
+        if self._depth == 1:
+            self._discard()
         self._end()
+
+    def _discard(self) -> None:
+        with watched_files().unwatched():
+            for folder in self._folders:
+                discard_staged(folder)
 
     def _try_to_put_in_place(self) -> None:
         try:

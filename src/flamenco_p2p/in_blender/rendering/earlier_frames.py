@@ -210,7 +210,7 @@ def use_own_fluid_caches() -> None:
         folder = Path(bpy.path.abspath(domain.cache_directory, library=domain.id_data.library))
         own_folder = tempfile.mkdtemp(prefix="fluid-", dir=Path(bpy.data.filepath).parent)
         if folder.is_dir():
-            shutil.copytree(folder, own_folder, copy_function=_link_or_copy, dirs_exist_ok=True)
+            shutil.copytree(folder, own_folder, copy_function=link_or_copy, dirs_exist_ok=True)
         domain.cache_directory = own_folder
 
 
@@ -221,7 +221,7 @@ def replayed_fluids() -> list[Any]:
     return [domain for domain in domains if domain is not None and domain.cache_type == "REPLAY"]
 
 
-def _link_or_copy(source: str, target: str) -> None:
+def link_or_copy(source: str, target: str) -> None:
     try:
         Path(target).symlink_to(source)
     except OSError:  # Windows asks for a privilege

@@ -1,11 +1,13 @@
 """Render the frames of a newly opened file so that each looks as in `blender -a`.
 
 Frames in a row simply are that animation. If a simulation was not baked, or if scripts may remember
-earlier frames, the frames that were left out are evaluated first.
+earlier frames, the frames that were left out are evaluated first. Where that is not enough, they
+are rendered (`rehearsal`).
 """
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from typing import Any
@@ -16,8 +18,10 @@ from ...common.protocol import lines
 from ...common.tables.engines import DRAWING_ENGINES
 from ..console import end_answer, print_lines, silence
 from ..costs import Costs
+from ..giving_up import give_up
 from ..handlers import handling, is_ours
 from ..scene.drivers import find_drivers, keep_driver_values
+from ..scene.feedback import find_feedback
 from ..scene.motion_times import shows_motion
 from ..scene.simulations import simulates, unbaked_simulations
 from ..scripts.script_memory import drivers_remember, handlers_after_frame, handlers_remember
@@ -26,12 +30,14 @@ from .earlier_frames import (
     goes_on_from_frame_to_frame,
     play,
     play_at_once,
+    print_begin,
     replayed_fluids,
     use_own_fluid_caches,
 )
 from .fast_forward import can_fast_forward, fast_forwarding
 from .hair import hair_depends_on_first_frame, hair_grown_in_first_frame
 from .open_animation import OpenAnimation
+from .rehearsal import OwnResults, kept_by_cycles, rehearsing
 from .render_calls import render_alone, use_camera_of
 from .render_events import RenderEvents
 from .script_failures import ending_if_a_script_fails
@@ -41,7 +47,9 @@ from .timing import JumpTimer
 class FrameSequence:
     """The frames that one opening of a file renders, and what they leave behind."""
 
-    def __init__(self, scene: Any, costs: Costs, *, files_may_change: bool) -> None:
+    def __init__(
+        self, scene: Any, costs: Costs, *, files_may_change: bool, is_still: bool = False
+    ) -> None:
         drivers = list(find_drivers())
         keep_driver_values(drivers)
         expressions = [curve.driver.expression for _, curve in drivers]
@@ -67,18 +75,33 @@ class FrameSequence:
             scene.frame_current = scene.frame_start
         if self._simulates and not files_may_change:
             use_own_fluid_caches()
+        feedback = [] if is_still else find_feedback(scene)
+        self._own_results = OwnResults(feedback) if feedback else None
+        self._kept_by_cycles = "" if is_still else kept_by_cycles(scene)
 
     @property
     def needs_earlier_frames(self) -> bool:
-        return self._simulates or self.remembers
+        return self._simulates or self.remembers or self.needs_all_frames
 
     @property
     def needs_all_frames(self) -> bool:
-        """Whether a gap makes physics come from a cache that lacks what an animation would keep."""
-        if self._fast_forwards or not self._has_physics:
-            return False
-        has_more_to_keep = self.remembers or shows_motion(self._scene)
-        return has_more_to_keep and goes_on_from_frame_to_frame(self._scene)
+        """Whether the frames that are left out must be rehearsed."""
+        return bool(self._why_rehearsed())
+
+    def _why_rehearsed(self) -> str:
+        """Name what only a render of the earlier frames leaves as in an animation, if anything."""
+        if self._own_results is not None:
+            return "a compositor that reads its earlier frames"
+        if self._kept_by_cycles or self._fast_forwards:
+            return self._kept_by_cycles
+        scene = self._scene
+        if not goes_on_from_frame_to_frame(scene):
+            return ""
+        if self._has_physics and (self.remembers or shows_motion(scene)):
+            return "a simulation that is not baked"
+        if self._drivers_remember and hair_depends_on_first_frame(scene):
+            return "particle hair, and a driver that remembers"
+        return ""
 
     @property
     def leaves_nothing(self) -> bool:
@@ -134,12 +157,36 @@ class FrameSequence:
             self._kept_scene.close()
             self._kept_scene, self._costs.kept_scene_s = None, 0.0
 
-    async def render(self, frame: int, *, stays_open: bool) -> bool:
-        """Render a frame of the animation; return whether it was saved."""
+    async def prepare(
+        self, frame: int, discarding: AbstractContextManager[None], *, stays_open: bool
+    ) -> None:
+        """Choose how to reach a frame, and rehearse the frames before it if that is the way.
+
+        `discarding` is entered for that, and keeps their files from the task's results.
+        """
         scene, left_out = self._scene, self._left_out_before(frame)
+        needs_pictures = self._own_results is not None
         if self._last_frame is None and self._should_fast_forward():
-            self._fast_forwards = stays_open and can_fast_forward(scene)
+            is_enough = not (needs_pictures or self._kept_by_cycles)
+            self._fast_forwards = is_enough and stays_open and can_fast_forward(scene)
+        if not (left_out and (why := self._why_rehearsed())):
+            return
+        print_lines((lines.REHEARSES_IN_FULL if needs_pictures else lines.REHEARSES) + why)
+        _print_evaluating(left_out)
+        began_s = time.perf_counter()
+        with discarding, rehearsing(scene, needs_pictures=needs_pictures):
+            for earlier in left_out:
+                print_begin(earlier)
+                if not await self.render(earlier, stays_open=stays_open):
+                    give_up(f"the earlier frame {earlier} could not be rendered")
+        self._costs.left_out_s = (time.perf_counter() - began_s) / len(left_out)
+
+    async def render(self, frame: int, *, stays_open: bool) -> bool:
+        """Render a frame of the animation, after `prepare`; return whether it was saved."""
+        scene, left_out = self._scene, self._left_out_before(frame)
         with JumpTimer(scene, self._costs) as timer, ExitStack() as picture:
+            if (results := self._own_results) is not None:
+                picture.enter_context(results.keeping())
             if not (stays_open and self._animation.reaches(frame)):
                 await self.close()
             if self._fast_forwards:
@@ -148,8 +195,6 @@ class FrameSequence:
                 if stays_open and self.needs_earlier_frames and left_out:
                     self._events.begin_before_earlier_frames()
                 picture.enter_context(await self._catch_up_with(frame, timer))
-                if self.needs_all_frames and not self._is_in_row:
-                    print_lines(lines.SIMULATION_MAY_DIFFER)
             if not self._animation.is_open:
                 self._animation = OpenAnimation(scene, self._events)
             if not (self._animation.is_open or self._fast_forwards):
@@ -210,7 +255,8 @@ class FrameSequence:
         if not self.needs_earlier_frames:
             return nullcontext() if self._is_in_row else ending_if_a_script_fails()
         # Scripts that remember would see some frames twice.
-        if self._simulates and goes_on_from_frame_to_frame(scene) and not self.remembers:
+        is_cached = self._simulates and not (self.remembers or self.needs_all_frames)
+        if is_cached and goes_on_from_frame_to_frame(scene):
             if not self._is_simulated(frame):
                 await self.close()
                 print_lines(f"Evaluating other{lines.EVALUATES_END}")

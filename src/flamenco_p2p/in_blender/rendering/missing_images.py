@@ -1,12 +1,11 @@
 """Report the textures and pictures of sequences that a frame lacks, where Blender is silent."""
 
 # A scene's paths may be anything, and `Path` refuses some.
-# ruff: noqa: PTH110, PTH122
+# ruff: noqa: PTH110
 
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from typing import Any
@@ -18,10 +17,10 @@ from ..console import print_lines
 from ..handlers import handling
 from ..overrides.properties import HELD_OVERRIDES
 from ..scene import compositor
+from ..scene.feedback import picture_number, picture_path
 from ..scene.sequencer import top_strips
 
 _IMAGE_NODES = ("CompositorNodeImage", "ShaderNodeTexImage", "ShaderNodeTexEnvironment")
-_LAST_NUMBER_IN_NAME = re.compile(r"\d+(?=[^\d/\\]*$)")
 
 
 @contextmanager
@@ -146,13 +145,4 @@ def _shader_trees(scene: Any) -> set[Any]:
 
 
 def _picture_path(node: Any, frame: int) -> str:
-    """Return the file that a node shows in a frame, or at the nearest end of its time."""
-    user = getattr(node, "image_user", node)
-    count = max(1, user.frame_duration)
-    position = frame - user.frame_start
-    position = position % count if user.use_cyclic else min(max(0, position), count - 1)
-    number = position + 1 + user.frame_offset
-    path: str = bpy.path.abspath(node.image.filepath, library=node.image.library)
-    stem, extension = os.path.splitext(path)
-    stem = _LAST_NUMBER_IN_NAME.sub(lambda digits: f"{number:0{len(digits[0])}d}", stem)
-    return os.path.normpath(stem + extension)
+    return picture_path(node.image, picture_number(node, frame))

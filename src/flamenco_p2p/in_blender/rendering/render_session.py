@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import json
 import sys
+import tempfile
 import time
-from collections.abc import Callable, Sequence
-from contextlib import nullcontext
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -24,7 +25,7 @@ from ..costs import Costs
 from ..handlers import is_ours
 from ..outputs import render_outputs
 from ..outputs.paths import escape_braces
-from ..outputs.staged_paths import stage_outputs
+from ..outputs.staged_paths import discard_further_frames, stage_outputs
 from ..pictures import previews
 from ..pictures.previews import save_preview
 from ..ranges.range_rendering import ImageSession
@@ -103,14 +104,7 @@ class RenderSession:
         if request["frames_before"]:
             sequence.remembers = True
         scene = bpy.context.scene
-        scene.render.filepath = escape_braces(request["output"])
-        stage_outputs(request["staging"], request["outdated"], request["frames"], request["job"])
-        render_outputs.follow_outputs(
-            request["outputs"],
-            request["node_folders"],
-            request["checkout"],
-            request["output_rules"],
-        )
+        _direct_outputs(scene, request)
         print_progress()
         previews.previews_all = request["previews_all"]
         previews.are_allowed = not request["in_safe_mode"]
@@ -153,7 +147,12 @@ class RenderSession:
         self._keeper = None
         may_change = request["files_may_change"]
         self._opened = opened_files(request["file"]) if may_change else []
-        self._sequence = FrameSequence(bpy.context.scene, self.costs, files_may_change=may_change)
+        self._sequence = FrameSequence(
+            bpy.context.scene,
+            self.costs,
+            files_may_change=may_change,
+            is_still=request["image"] is not None,
+        )
         return self._sequence
 
     async def _holds_for(
@@ -314,6 +313,7 @@ class RenderSession:
         """Render a frame or finish it again, and note its cost; return whether it was saved."""
         costs = self.costs
         is_steady = sequence.is_ready_for(frame) if stays_open else sequence.has_begun
+        await sequence.prepare(frame, _discarding(scene, request), stays_open=stays_open)
         is_timed = not (sequence.needs_earlier_frames or is_reused)
         timing = timing_set(scene, costs) if is_timed else nullcontext()
         with timing, self._keeper.rendering() if self._keeper else nullcontext():
@@ -396,6 +396,27 @@ class RenderSession:
         if self._files and self._files != files_on_disk():  # keys have read the new content
             holds.give_up("a file has changed during the render")
         end_answer(lines.KEYS_END)
+
+
+def _direct_outputs(scene: Any, request: RenderRequest) -> None:
+    scene.render.filepath = escape_braces(request["output"])
+    stage_outputs(request["staging"], request["outdated"], request["frames"], request["job"])
+    render_outputs.follow_outputs(
+        request["outputs"], request["node_folders"], request["checkout"], request["output_rules"]
+    )
+
+
+@contextmanager
+def _discarding(scene: Any, request: RenderRequest) -> Iterator[None]:
+    """Throw away all files of the frames in this context, also those of File Output nodes."""
+    with tempfile.TemporaryDirectory(dir=bpy.app.tempdir, ignore_cleanup_errors=True) as folder:
+        elsewhere = request.copy()
+        elsewhere["output"] = f"{folder}/######"
+        elsewhere["outputs"] = request["outputs"] and folder
+        _direct_outputs(scene, elsewhere)
+        discard_further_frames()
+        yield
+    _direct_outputs(scene, request)
 
 
 def _print_keys(holds: HeldFrames | None, frames: Sequence[int]) -> None:

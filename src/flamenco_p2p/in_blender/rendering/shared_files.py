@@ -21,7 +21,9 @@ def _state(path: str) -> tuple[int, int] | None:
 
 def files_on_disk() -> FileStates:
     """Return the size and time of each file that the .blend uses, or None for a missing one."""
-    return {path: _state(path) for path in bpy.utils.blend_paths(absolute=True)}
+    paths = bpy.utils.blend_paths(absolute=True)
+    own = bpy.app.tempdir or "\0"  # its files change with each frame; see `rehearsal`
+    return {path: _state(path) for path in paths if not path.startswith(own)}
 
 
 def opened_files(blend: str) -> list[FileVersion]:

@@ -13,7 +13,6 @@ from blender_asset_tracer.blendfile.iterators import dynamic_array
 from msgspec import structs
 
 from flamenco_p2p.common.jobs.scene_warnings import SceneFacts, scene_warnings
-from flamenco_p2p.common.notices import warnings
 from flamenco_p2p.common.tables.engines import DRAWING_ENGINES, OPTIX_DENOISER_NUMBER
 from flamenco_p2p.farm.devices import (
     CYCLES,
@@ -45,7 +44,6 @@ _TEXTURE_CACHE_VERSION: Final = 502
 _USE_TEXTURE_CACHE, _GENERATE_TEXTURE_CACHE = 1 << 22, 1 << 23
 _USE_BORDER, _CROP = 512, 2048
 _VIDEO, _MULTILAYER = 24, 28  # These are Blender's numbers for two file formats.
-_IMAGE_SOURCE_SEQUENCE: Final = 2
 
 
 def scene_problems(blend: Blend, address: int) -> Iterator[Problem]:
@@ -65,8 +63,6 @@ def scene_problems(blend: Blend, address: int) -> Iterator[Problem]:
     )
     for facts in (own, *_view_facts(blend, scene, set())):
         yield from map(problems.problem_of, scene_warnings(facts))
-    for path in _earlier_results(blend, scene):
-        yield problems.problem(warnings.READS_EARLIER, path, scene.label)
 
 
 def _leaves_denoising_to_processor(blend: Blend, scene: DataBlock) -> bool:
@@ -235,25 +231,6 @@ def _rendered_strips(blend: Blend, scene: DataBlock) -> Iterator[BlendFileBlock]
             yield strip
 
 
-def _earlier_results(blend: Blend, scene: DataBlock) -> Iterator[str]:
-    """Yield the paths from which a scene's compositor reads what it saved for earlier frames."""
-    saved = {_without_number(blend, scene.head.get((b"r", b"pic"), b""))}
-    for node in compositor.nodes(blend, scene, b"CompositorNodeOutputFile"):
-        if (files := blend.follow(node, b"storage")) is not None:
-            folder, name, *ends = _path_parts(blend, node, files)
-            # A node that saves one multilayer file names it by its base path alone.
-            saved.add(_without_number(blend, folder + name))
-            start = folder.rstrip(b"/\\") + b"/" + name
-            saved.update(_without_number(blend, start + end) for end in ends or [b""])
-    for node in compositor.nodes(blend, scene, b"CompositorNodeImage"):
-        image = blend.data_blocks.get(node[b"id"])
-        if image is None or image.is_linked or image.head[b"source"] != _IMAGE_SOURCE_SEQUENCE:
-            continue
-        path = image.head[b"name"]
-        if _without_number(blend, path.rpartition(b".")[0]) in saved:
-            yield path.decode(errors="replace")
-
-
 def video_name(scene: DataBlock) -> str:
     """Return the file name in a scene's output path if it saves a video, or else "".
 
@@ -291,11 +268,3 @@ def _path_parts(blend: Blend, node: BlendFileBlock, files: BlendFileBlock) -> It
 def _text_at(blend: Blend, owner: BlendFileBlock, field: bytes) -> bytes:
     text = blend.follow(owner, field)
     return b"" if text is None else text.raw_data().partition(b"\0")[0]
-
-
-def _without_number(blend: Blend, path: bytes) -> str:
-    """Return the absolute path of numbered files, up to the number."""
-    text = os.fsdecode(path).replace("\\", "/")
-    if text.startswith("//"):
-        text = f"{blend.path.parent.as_posix()}/{text[2:]}"
-    return os.path.normpath(text).rstrip("#0123456789")

@@ -29,7 +29,7 @@ const RENDERING = ['repair', 'retry', 'resume', 'approve', 'requeue'];
 const FOLDER_ACTIONS = ['open-folder', 'copy-path']; // never the main one while the folder has another version
 const QUOTING_PYTHON = ['script', 'script-to-run']; // the list of problems has their details
 
-/** @param {boolean} on @returns {(all: Job[], action: Action) => Promise<unknown>} */
+/** @param {Job[]} all @param {Action} action */
 const switchOn = (all, { value = '' }) => Promise.all(all.map((job) => setOverrides(job, { ...job.overrides, [value]: true })));
 
 /** @param {Action} action */

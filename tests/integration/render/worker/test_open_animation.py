@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from flamenco_p2p.common.notices import Notice, remarks
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.farm.holds import HoldOrder
 from flamenco_p2p.in_blender import loader
@@ -213,16 +212,26 @@ async def test_a_batch_whose_first_frame_runs_on_is_ended(shot: Shot) -> None:
         await shot.render_task(2)
 
 
-@pytest.mark.parametrize("parts", ["sparks layers memory", "cycles persistent sparks script blur"])
-async def test_a_simulation_that_may_differ_after_a_gap_gets_a_remark(
-    shot: Shot, parts: str
+@pytest.mark.parametrize(
+    ("parts", "cost"),
+    [
+        ("sparks layers memory", "with one sample"),
+        ("cycles persistent sparks script blur", "with one sample"),
+        ("fur counting", "with one sample"),
+        ("cycles persistent rock", "with one sample"),
+        ("trails", "more machines do not make the job faster"),
+        ("echo", "more machines do not make the job faster"),
+    ],
+)
+async def test_frames_that_depend_on_earlier_renders_are_the_same_after_a_gap(
+    shot: Shot, parts: str, cost: str
 ) -> None:
     shot.make(parts)
-    await shot.render([1, 2])
-    assert not shot.context.remarks
+    await shot.render([4, 5, 9, 2])
     assert shot.context.resident_blender.estimate.needs_one_blender
-    await shot.render_task(9)
-    assert shot.context.remarks == [str(Notice(remarks.SIMULATION_MAY_DIFFER))]
+    assert any(cost in one for one in shot.context.remarks)
+    assert shot.context.costs.left_out_s > 0
+    assert shot.context.steps == 4
 
 
 @pytest.mark.bpy("5.2")
@@ -231,6 +240,13 @@ async def test_eevee_blurs_a_simulation_alike_after_a_gap_with_a_cut(shot: Shot)
     shot.make("eevee sparks zone cuts chase blur")
     await shot.render([2, 3, 9, 10])
     assert shot.count(OPENED) == 1
+
+
+@pytest.mark.bpy("5.2")
+@pytest.mark.parametrize("forked", [NEW], indirect=True)
+async def test_eevee_blurs_a_simulation_in_two_layers_alike_after_a_gap(shot: Shot) -> None:
+    shot.make("eevee sparks layers blur")
+    await shot.render([3, 9])
 
 
 async def test_scripts_begin_the_render_before_they_see_earlier_frames(shot: Shot) -> None:

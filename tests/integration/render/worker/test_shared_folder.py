@@ -104,6 +104,17 @@ async def test_the_folder_ends_as_after_blender_alone(
     assert not [line for line in shot.context.output() if ".part" in line]
 
 
+@pytest.mark.parametrize("parts", on_each_wheel("trails"))
+async def test_earlier_frames_that_are_only_rehearsed_leave_no_files(
+    shot: SharedShot, parts: str
+) -> None:
+    shot.make(parts)
+    expected = shot.files_of_blender_alone(5)
+    for frames in ("3", "4", "5"):
+        await shot.render(frames)
+    assert shot.files() == {name: one for name, one in expected.items() if int(name[-8:-4]) > 2}
+
+
 @EACH_WAY
 async def test_scripts_find_their_frame_and_all_earlier_ones(
     shot: SharedShot, more: tuple[str, ...]
