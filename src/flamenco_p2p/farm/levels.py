@@ -70,3 +70,6 @@ CHECK_PLANS: Final = 17
 VERSION_NUMBERS = CHECK_PLANS  # and its shot and version number, which are no longer counted
 KEPT_SCENES = CHECK_PLANS  # an attempt records the frames for which Cycles has kept the scene
 DRAWING_CARDS = CHECK_PLANS  # a job can need a graphics card for EEVEE and Workbench
+
+CHECKED_SCENES: Final = 18
+"""An attempt names its kept scenes and its checks; frames of unchecked scenes are requeued."""

@@ -1,14 +1,16 @@
-"""Names the copies of earlier pictures with which a job in a shared folder compares new renders.
+"""Names and finds the earlier pictures with which a job compares new renders.
 
-The comparison checks that the job may keep frames of its earlier version. Each job has a hidden
-folder for the copies beside its .blend. Machines mount the shared folder at different paths, so a
-copy is named after only the end of the new picture's path.
+The comparison checks that the job may keep frames of its earlier version. In a shared folder, each
+job has a hidden folder for copies of them beside its .blend. Machines mount the shared folder at
+different paths, so a copy is named after only the end of the new picture's path.
 """
 
-from collections.abc import Collection
+import os
+from collections.abc import Collection, Iterable
 from pathlib import Path
 
-from flamenco_p2p.rules.frames.kept import place_to_compare
+from flamenco_p2p.farm.files import TaskFolders
+from flamenco_p2p.rules.frames.kept import name_to_compare, place_to_compare
 
 
 def copies_folder(blendfile: str, job_id: str) -> Path:
@@ -32,6 +34,32 @@ def places_of_copies(pictures: Collection[Path]) -> dict[Path, str]:
 def possible_places(picture: Path) -> list[str]:
     """Return the places that `places_of_copies` may have given to the copy for a picture."""
     return [_place(picture, depth) for depth in range(1, len(picture.parts) + 1)]
+
+
+def with_earlier_pictures(
+    saved: Iterable[str], folders: TaskFolders | None, copies: Path
+) -> list[tuple[Path, Path]]:
+    """Pair each saved file with its earlier picture, if the job has brought one. Blocks.
+
+    `folders` are those of a job with copied files; any other job has the folder `copies`.
+    """
+    has_copies = folders is None and os.path.lexists(copies)
+
+    def candidates(path: Path) -> list[Path]:
+        if has_copies:
+            return [copies / place for place in possible_places(path)]
+        if folders is None or not path.is_relative_to(folders.outputs):
+            return [copy_beside(path)]
+        result = path.relative_to(folders.outputs).as_posix()
+        return [Path(folders.checkout, place_to_compare(result))]
+
+    paths = {Path(os.path.normpath(one)) for one in saved}
+    return [(new, one) for new in paths for one in candidates(new) if os.path.lexists(one)]
+
+
+def copy_beside(picture: Path) -> Path:
+    """Return where the copy for a picture goes if the folder of the .blend is read-only."""
+    return picture.with_name(name_to_compare(picture.name))
 
 
 def _place(picture: Path, depth: int) -> str:

@@ -130,9 +130,9 @@ def convert_picture(folder: str) -> None:
 
 def compare_pictures(pairs_file: str) -> None:
     """Print `lines.SAME_PICTURES` if all pairs of paths in a JSON file look the same."""
-    from .pictures import same_pixels
+    from .check import comparison
 
-    same_pixels.compare(Path(pairs_file))
+    comparison.answer(Path(pairs_file))
 
 
 def run_video_request(request_path: str) -> None:

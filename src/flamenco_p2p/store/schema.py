@@ -527,6 +527,7 @@ UPDATE jobs SET version = counted.number
        ) AS counted
  WHERE jobs.job_id = counted.job_id AND versions > 1;
 """,
+    18: "",  # Only the JSON of completions has new fields.
 }
 """The SQL that each level runs besides adding its columns.
 

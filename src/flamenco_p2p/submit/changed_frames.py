@@ -42,7 +42,7 @@ from flamenco_p2p.submit.job_scan import is_unchanged
 from flamenco_p2p.submit.job_sources import JobSource, JobSources
 from flamenco_p2p.submit.kept_frames import is_check_wanted
 from flamenco_p2p.submit.keys.key_blender import KeyBlender
-from flamenco_p2p.submit.keys.miniature_check import MiniatureCheck
+from flamenco_p2p.submit.keys.miniatures import Miniatures
 from flamenco_p2p.submit.keys.search import KeySearch
 from flamenco_p2p.submit.keys.stored_keys import StoredKeys
 from flamenco_p2p.submit.keys.versions import files_of_new, versions_for_keys
@@ -187,7 +187,7 @@ async def by_keys(
             proof = _Proof(set(), [], _SAVED_MEANWHILE)
             return NewVersion(_described(_Earlier.of(estimate.changes), frames, set(), proof))
         decided = await _decided(comparison, search, estimate, frames)
-        check = MiniatureCheck(blender, search, files, context.folder)
+        check = Miniatures(blender, search, files, context.folder)
         return await _after_miniatures(decided, check, search.frame_s(), frames)
 
 
@@ -270,7 +270,7 @@ async def _decided(
 
 
 async def _after_miniatures(
-    version: NewVersion, check: MiniatureCheck, frame_s: float, frames: set[int]
+    version: NewVersion, check: Miniatures, frame_s: float, frames: set[int]
 ) -> NewVersion:
     """Check doubtful reused frames with small test renders. If one differs, reuse no frame."""
     doubts = version.doubts

@@ -31,7 +31,7 @@ from flamenco_p2p.farm.checks import CheckedFrame
 from flamenco_p2p.farm.files import Blob, OutputFile, Retouches
 from flamenco_p2p.farm.kept import MAX_LIST_BYTES, FinishedFrame, FrameFiles, Keep, Origin
 from flamenco_p2p.farm.levels import CHECK_FOLDERS
-from flamenco_p2p.files.check_copies import copies_folder, places_of_copies
+from flamenco_p2p.files.check_copies import copies_folder, copy_beside, places_of_copies
 from flamenco_p2p.files.partial_files import partial_path
 from flamenco_p2p.files.video_frames import suits_video
 from flamenco_p2p.rules.files.file_names import delivered_path
@@ -370,7 +370,7 @@ class KeptFrameFiles:
             with suppress(OSError):  # The scene's folder may be read-only.
                 folder.mkdir(exist_ok=True)
                 return {one: folder / place for one, place in places_of_copies(pictures).items()}
-        return {one: one.with_name(rules.name_to_compare(one.name)) for one in pictures}
+        return {one: copy_beside(one) for one in pictures}
 
 
 def _absolute(settings: Mapping[str, Any], folder: str) -> AnyJson:

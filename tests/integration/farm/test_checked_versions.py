@@ -113,19 +113,20 @@ def test_miniatures_find_the_few_frames_that_the_keys_have_missed(
 @pytest.mark.usefixtures("long_frames")
 @pytest.mark.parametrize(("way", "edit"), [("peer", "fixed in the NLA"), ("shared", "retimed")])
 def test_miniatures_confirm_right_keys(farm, versions, tmp_path, monkeypatch, way, edit):
-    made, render = [], KeyBlender.render_miniatures
+    made, render = [], KeyBlender.ask
 
-    async def counted(*arguments):
-        made.append(await render(*arguments))
-        return made[-1]
+    async def counted(*arguments, **named):
+        answer = await render(*arguments, **named)
+        made.extend(answer["confirmed"])
+        return answer
 
-    monkeypatch.setattr(KeyBlender, "render_miniatures", counted)
+    monkeypatch.setattr(KeyBlender, "ask", counted)
     shot = Shot(farm, versions, tmp_path / "shot")
     shot.render("--way", way)
     (shot.folder / "shot.blend").replace(shot.folder / "shot.blend1")
     shot.save(edit)
     _, details = shot.render(CHANGED, "--way", way)
-    assert len(made[0]) == details["kept"]["count"] + 1 >= 18
+    assert len(made) == details["kept"]["count"] + 1 >= 18
 
 
 @pytest.mark.usefixtures("short_frames")

@@ -17,6 +17,7 @@ from tests.integration.render.worker.kept_scenes import (
     ALWAYS_PAYS,
     FLIGHT,
     ROLLING_ROCK,
+    in_keepers,
 )
 from tests.support.forked_blender import python_with_bpy
 
@@ -50,7 +51,7 @@ def render(farm: Studio, folder: Path, change: str, *options: str) -> str:
 
 @pytest.mark.parametrize("way", ["peer", "shared"])
 def test_a_flight_says_that_its_scene_was_kept(farm: Studio, tmp_path: Path, way: str) -> None:
-    assert f"{KEPT} 14 frames" in render(farm, tmp_path, FLIGHT, "--way", way)
+    assert f"{KEPT} 13 frames" in render(farm, tmp_path, FLIGHT, "--way", way)
     assert len(completions(tmp_path)) == 16
 
 
@@ -71,3 +72,10 @@ def test_a_difference_replaces_all_frames_of_the_kept_scene(
     said = render(farm, tmp_path, ROLLING_ROCK + ALL_IS_LISTED, "--way", way)
     assert "had another picture when Cycles kept the scene" in said
     assert KEPT not in said
+
+
+def test_frames_of_a_blender_that_is_killed_before_its_check_are_rendered_again(
+    farm: Studio, tmp_path: Path
+) -> None:
+    dies = in_keepers("keeper.SceneKeeper._check = lambda *_: os._exit(137)")
+    assert KEPT not in render(farm, tmp_path, ROLLING_ROCK + ALL_IS_LISTED + dies)

@@ -2,7 +2,6 @@
 
 import itertools
 import json
-import math
 import runpy
 import sys
 from pathlib import Path
@@ -13,8 +12,12 @@ import bpy
 runpy.run_path(str(Path(__file__).parents[3] / "src/flamenco_p2p/in_blender/loader.py"))["load"]()
 
 from flamenco_p2p_loaded.common.formats.image_metadata import edited_header  # noqa: E402
+from flamenco_p2p_loaded.common.formats.pixel_digests import pixel_digest  # noqa: E402
 from flamenco_p2p_loaded.common.protocol.keys import NoKeys  # noqa: E402
-from flamenco_p2p_loaded.in_blender.check.miniatures import render_miniatures  # noqa: E402
+from flamenco_p2p_loaded.in_blender.check.miniatures import (  # noqa: E402
+    render_miniatures,
+    temporary_folder,
+)
 from flamenco_p2p_loaded.in_blender.costs import Costs  # noqa: E402
 from flamenco_p2p_loaded.in_blender.keys.key_pass import make_keys  # noqa: E402
 from flamenco_p2p_loaded.in_blender.rendering.frame_sequence import FrameSequence  # noqa: E402
@@ -71,7 +74,10 @@ def try_scene(seed, names):
     alike = [pair for pair, (one, other) in keyed.items() if one.without_seed == other.without_seed]
     small = {}
     if keys:
-        render_miniatures(shot.scene, FRAMES, math.inf, small.__setitem__)
+        with temporary_folder() as name:
+            for frame in render_miniatures(shot.scene, FRAMES, Path(name)):
+                files = sorted(Path(name, str(frame)).rglob("*.*"))
+                small[frame] = [*map(pixel_digest, files)]
     # Some scenes give other pictures each time by themselves.
     is_changed = bool(keys) and pictures != (again := render(place)) and again == render(place)
     return {

@@ -93,6 +93,7 @@ WHOLE_JOBS_ALLOWED = {
     "tasks.finished_again": "in jobs with raw passes, when a person asks or a check has failed",
     "tasks.kept": "once at the submission, and after their check has failed",
     "history.untried_frame_tasks": "when a worker has found more holds, or a job has raw passes",
+    "tasks.unchecked": "when all frames of a job are finished, and for its next version",
     "tasks.may_have_shortcuts": "only after a check has failed",
     "history.kept_scene": "together with the remarks of all tasks",
     "history.failed_attempts": "has a row per failed task, not per task",

@@ -7,16 +7,20 @@ pixels may have any colour, but they are scattered, while those of a real change
 
 from __future__ import annotations
 
+import math
 from array import array
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import product
 from typing import NamedTuple
 
-# These limits are relative to white, or to a brighter value.
+# These limits are relative to a picture's own white, or to a brighter value.
 _LARGEST_NOISE = 0.02
 _MEAN_NOISE = 0.0005  # after the noise within each block has cancelled out
 _BLOCK_SIDE = 8
+_WHITE_PER_TYPICAL = 4  # as in a picture that is exposed for middle grey
+_TYPICAL_RANK = 0.75  # among the values that are not black; lamps in a night are above it
+_SAMPLED_VALUES = 20_000
 
 _SCATTERED_SHARE = 0.01  # of all pixels, as in Blender's own tests
 _TOUCHING_PIXELS = 48
@@ -28,11 +32,12 @@ _Pixel = tuple[int, int]
 
 
 class Picture(NamedTuple):
-    """`values`: the channels of each pixel, row by row."""
+    """`values`: the channels of each pixel, row by row. `step`: to which a file rounds them."""
 
     width: int
     height: int
     values: array[float]
+    step: float = 0.0
 
 
 def look_alike(first: Picture, second: Picture, *, is_exact: bool = False) -> bool:
@@ -58,17 +63,30 @@ def look_alike(first: Picture, second: Picture, *, is_exact: bool = False) -> bo
     )
 
 
+def _white_of(picture: Picture) -> float:
+    """Return the value that is bright in a picture, which a view may brighten to any degree."""
+    channels = len(picture.values) // (picture.width * picture.height)
+    stride = channels * (len(picture.values) // _SAMPLED_VALUES | 1)
+    colours = (picture.values[at::stride] for at in range(min(channels, 3)))  # without alpha
+    lit = sorted(size for values in colours for size in map(abs, values) if size > 0)
+    typical = lit[int(_TYPICAL_RANK * len(lit))] if lit else 0.0
+    return min(1.0, max(_WHITE_PER_TYPICAL * typical, picture.step / _LARGEST_NOISE))
+
+
 def _differences(first: Picture, second: Picture) -> Iterator[tuple[int, int, int, float]]:
     """Yield the row, the column, the channel and the relative difference of unequal values."""
     length = len(first.values) // first.height
     channels = length // first.width
+    white = max(_white_of(first), _white_of(second))
+    # A card's noise is in most values, so only rows with more than a trace of it are read.
+    trace = white * min(_LARGEST_NOISE, _MEAN_NOISE * math.sqrt(length) / 4)
     for row in range(first.height):
         ours, theirs = (one.values[row * length : (row + 1) * length] for one in (first, second))
-        if ours.tobytes() == theirs.tobytes():
+        if ours.tobytes() == theirs.tobytes() or math.dist(ours, theirs) <= trace:
             continue
         for at, (a, b) in enumerate(zip(ours, theirs, strict=True)):
             if a != b:
-                yield row, at // channels, at % channels, (a - b) / max(1, abs(a))
+                yield row, at // channels, at % channels, (a - b) / (max(white, abs(a)) or 1)
 
 
 def _count_touching(outliers: set[_Pixel], area: int) -> int:

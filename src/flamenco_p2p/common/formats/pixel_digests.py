@@ -40,7 +40,7 @@ def png_digest(file: BinaryIO, ignored: Container[bytes]) -> tuple[bytes, bool]:
     """Return the digest of the remaining chunks, and whether the file is complete."""
     digest, kind, left = hashlib.sha256(), b"", 0
     while len(head := file.read(8)) == 8:
-        kind, left = head[4:], int.from_bytes(head[:4]) + 4  # with its checksum
+        kind, left = head[4:], int.from_bytes(head[:4], "big") + 4  # with its checksum
         if kind in ignored:
             file.seek(left, os.SEEK_CUR)
             continue

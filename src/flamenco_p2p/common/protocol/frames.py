@@ -151,13 +151,16 @@ class SceneFacts(TypedDict, total=False):
 
     frames: int
     saved_s: float
+    scenes: Sequence[str]
+    checked: Sequence[str]
 
 
 class CheckFailure(TypedDict):
-    """A frame has another picture than its key has promised."""
+    """A frame has another picture with a shortcut than without it."""
 
     frame: int
     changes: Sequence[str]  # those that the key has not noticed, as far as they are known
+    is_of_kept_scene: bool
 
 
 class RangeFacts(TypedDict):

@@ -7,9 +7,21 @@ from typing import TypedDict
 
 from .frame_inputs import InputLine
 from .keys import KeySet
-from .miniatures import MiniatureRequest
 
 LONGEST_WAIT_S = 60.0  # for the request, by a Blender that was started ahead of it
+
+
+class MiniatureRequest(TypedDict):
+    """Asks for miniatures instead of keys. `is_raw`: see `check/miniatures`.
+
+    A later version has saved its own in `of_later`. `sources` pairs each of its frames with the
+    frame of this version that it would reuse, and is empty if nothing is to be compared.
+    """
+
+    folder: str
+    is_raw: bool
+    of_later: str
+    sources: Sequence[tuple[int, int]]
 
 
 class KeyRequest(TypedDict):
@@ -47,6 +59,8 @@ class KeyAnswer(TypedDict):
     obstacle: str
     needs_earlier_frames: bool  # the obstacle is a `NeedsEarlierFrames`
     miniatures: list[int]  # the frames that have got one
+    confirmed: list[int]  # the frames of the later version whose miniatures are the same
+    differing: int | None
     waiting_s: float  # for the request
     working_s: float  # on the frames, without the time for opening the file
     inputs: list[InputLine]  # if the request has asked for them

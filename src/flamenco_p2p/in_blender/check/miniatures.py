@@ -2,25 +2,27 @@
 
 from __future__ import annotations
 
+import math
 import tempfile
 import time
-from collections.abc import Callable, Sequence
-from contextlib import ExitStack
+import uuid
+from collections.abc import Sequence
+from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path
 from typing import Any
 
 import bpy
 
-from ...common.check.tolerance import Picture
 from ..console import silence
 from ..handlers import muted
 from ..keys.obstacles import render_handlers
+from ..outputs.file_output_nodes import parts_of_names
 from ..outputs.paths import escape_braces
-from ..pictures.same_pixels import read_picture
 from ..rendering import open_animation
 from ..rendering.open_animation import OpenAnimation
 from ..rendering.render_events import RenderEvents
 from ..scene import compositor
+from ..scene.saved_files import path_names_file, path_property
 from ..temporary_changes import changed
 
 _LONGER_SIDE = 128
@@ -28,37 +30,46 @@ _SAMPLES = 4
 _PLAIN_OUTPUT = {
     "save_output": True,
     "use_file_extension": True,
-    "use_multiview": False,
     "use_render_cache": False,
     "use_sequencer": False,
     "use_stamp": False,  # the text would cover the picture
 }
-_FINISHED_FORMAT = {"file_format": "PNG", "color_mode": "RGBA", "color_depth": "8"}
-_RAW_FORMAT = {
-    "file_format": "OPEN_EXR",
+_DISPLAYED_FORMAT = {
+    "media_type": "IMAGE",
+    "file_format": "PNG",
     "color_mode": "RGBA",
+    "color_depth": "16",
+}
+_RAW_FORMAT = {
+    "media_type": "MULTI_LAYER_IMAGE",
+    "file_format": "OPEN_EXR_MULTILAYER",
     "color_depth": "32",
     "exr_codec": "NONE",
-    "color_management": "FOLLOW_SCENE",
+    "use_preview": False,
 }
 
 
 def render_miniatures(
     scene: Any,
     frames: Sequence[int],
-    limit_s: float,
-    take: Callable[[int, Picture], None],
+    folder: Path,
+    limit_s: float = math.inf,
     *,
     is_raw: bool = False,
-) -> None:
-    """Hand the miniatures of as many frames as fit into the time to `take`; at least one.
+    handlers: Sequence[AbstractContextManager[None]] = (),
+) -> list[int]:
+    """Save the miniatures of as many frames as fit into the time, at least one; return the frames.
+
+    Each gets a subfolder with its number, for all files that the frame saves. `is_raw`: it has only
+    the passes of the engine, without compositor and colour management. Only those handlers run that
+    the contexts in `handlers` add.
 
     The scene must have keys, and no render may be running. Frames that ascend are the quickest.
-    `is_raw`: the pictures show the engine's result, without compositor and colour management.
     Raises `ValueError` if Blender cannot render them.
     """
     end_s = time.perf_counter() + limit_s
-    saved: dict[int, Path] = {}
+    incoming = folder / "incoming"
+    saved: list[int] = []
 
     async def render_frames() -> None:
         animation = OpenAnimation(scene, RenderEvents(scene))
@@ -68,41 +79,53 @@ def render_miniatures(
                 animation = OpenAnimation(scene, RenderEvents(scene))
             if not await animation.render(frame):
                 return
-            saved[frame] = Path(scene.render.frame_path(frame=frame))
+            try:
+                if (place := folder / str(frame)).exists():
+                    place.rename(folder / uuid.uuid4().hex)
+                incoming.rename(place)
+            except OSError:  # an error in a handler would not end the animation
+                break
+            saved.append(frame)
             if time.perf_counter() >= end_s:
                 break
         await animation.close()
 
-    with tempfile.TemporaryDirectory(dir=bpy.app.tempdir) as folder, ExitStack() as stack:
+    with ExitStack() as stack:
         stack.enter_context(silence(1))
         stack.enter_context(silence(2))
         stack.enter_context(muted(*render_handlers().values()))
-        _save_only_in(stack, scene, folder, is_raw=is_raw)
+        for context in handlers:
+            stack.enter_context(context)
+        _save_only_in(stack, scene, escape_braces(str(incoming)), is_raw=is_raw)
         _make_small(stack, scene)
         open_animation.run(render_frames())
-        if not saved:
-            raise ValueError("Blender has rendered no miniature")
-        for frame, path in saved.items():
-            take(frame, read_picture(path))
+    if not saved:
+        raise ValueError("Blender has rendered no miniature")
+    return saved
+
+
+def temporary_folder() -> AbstractContextManager[str]:
+    return tempfile.TemporaryDirectory(dir=bpy.app.tempdir, ignore_cleanup_errors=True)
 
 
 def _save_only_in(stack: ExitStack, scene: Any, folder: str, *, is_raw: bool) -> None:
-    for node in _file_outputs(scene):
-        stack.enter_context(changed(node, mute=True))
-    if _file_outputs(scene):
-        raise ValueError("a File Output node cannot be muted")
     render = scene.render
-    path = escape_braces(str(Path(folder, "#")))
-    stack.enter_context(changed(render, filepath=path, **_PLAIN_OUTPUT))
+    stack.enter_context(changed(render, filepath=f"{folder}/#", **_PLAIN_OUTPUT))
+    stack.enter_context(changed(scene, camera=scene.camera))  # markers switch it
+    # Layers cannot be saved as "Stereo 3D". The colour management stays: switching it may crash.
+    stack.enter_context(changed(render.image_settings, views_format="INDIVIDUAL"))
     if is_raw:
         stack.enter_context(changed(render, use_compositing=False))
-    image_format = _RAW_FORMAT if is_raw else _FINISHED_FORMAT
-    stack.enter_context(changed(render.image_settings, media_type="IMAGE", **image_format))
-    stack.enter_context(changed(scene, camera=scene.camera))  # markers switch it
-
-
-def _file_outputs(scene: Any) -> list[Any]:
-    return [node for node in compositor.nodes(scene) if node.type == "OUTPUT_FILE"]
+        stack.enter_context(changed(render.image_settings, **_RAW_FORMAT))
+    elif not render.image_settings.file_format.startswith("OPEN_EXR"):
+        stack.enter_context(changed(render.image_settings, **_DISPLAYED_FORMAT))
+    nodes = [node for node in compositor.nodes(scene) if node.type == "OUTPUT_FILE"]
+    for number, node in enumerate(nodes):
+        path = f"{folder}/node{number}/{'#' * path_names_file(node)}"
+        stack.enter_context(changed(node, **{path_property(node): path}))
+        # The artist's names may lead out of the folder.
+        for part, (owner, name) in enumerate(parts_of_names(node)):
+            stack.enter_context(changed(owner, **{name: f"part{part}_"}))
 
 
 def _make_small(stack: ExitStack, scene: Any) -> None:

@@ -6,20 +6,24 @@ A copy prints the same lines as a render.
 from __future__ import annotations
 
 import json
+import time
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from pathlib import Path
 from typing import Any
 
 from ...common.protocol import lines
-from ...common.protocol.frames import CheckFailure, HoldFacts, HoldFinding, HoldRequest
+from ...common.protocol.frames import HoldFacts, HoldFinding, HoldRequest
 from ...common.protocol.keys import NoKeys
+from ..check.checker import Checker
+from ..check.miniatures import render_miniatures, temporary_folder
 from ..console import print_lines
 from ..costs import Costs
 from ..keys.key_pass import key_maker
 from ..outputs.render_outputs import paths_of_render
+from .check_account import CheckAccount
 from .equal_frames import EqualFrames
-from .hold_check import HoldCheck
 from .kept_frame import KeptFrame, is_retouched
 from .kept_pictures import KeptPictures
 from .key_search import KeySearch
@@ -42,9 +46,10 @@ class HeldFrames:
         self._search: KeySearch | None = None
         self._pictures = KeptPictures()
         self._rendered: KeptFrame | None = None  # until `end_render`
-        self._check = HoldCheck(scene, costs)
+        self._check = CheckAccount(costs)
+        self._checker = Checker(scene, self._changes_in)
+        self._sources: dict[int, int] = {}  # of the frames that are being compared
         self._can_copy = True
-        self._failure: CheckFailure | None = None
         with self._on_error(self.give_up):
             self._search = KeySearch(scene, self._equal, self._check.animated, costs)
 
@@ -65,9 +70,19 @@ class HeldFrames:
         """Check the next held frames by their miniatures, outside any render call."""
         sources, kept = self._next_copies(frame), self._source_of(frame)
         limit_s = self._check.time_for_miniatures_s(len(sources), kept.seconds if kept else 0.0)
-        with self._on_error(self.give_up):
-            if (differing := self._check.find_difference(sources, limit_s)) is not None:
-                self._fail(differing, sources[differing])
+        began_s, made, self._sources = time.perf_counter(), [], sources
+        with self._on_error(self.give_up), temporary_folder() as name:
+            folder, frames = Path(name), sorted({*sources, *sources.values()})
+            with suppress(ValueError):  # full frames are checked all the same
+                made = render_miniatures(self._scene, frames, folder, limit_s)
+            passed = self._checker.confirmed(sources, folder, folder)
+            confirmed = *passed, *map(sources.__getitem__, passed)
+            self._check.add_miniatures(time.perf_counter() - began_s, len(made), confirmed)
+            if passed and not self._checker.failure:
+                print_lines(
+                    f"The miniatures of {len(passed)} held frames equal those of their originals."
+                )
+        self._give_up_after_failure()
         self._report({})
 
     def _next_copies(self, start: int) -> dict[int, int]:
@@ -180,29 +195,27 @@ class HeldFrames:
             self._pictures.delete(key)
 
     def _compare(self, new: KeptFrame, source: KeptFrame) -> None:
-        is_alike = False  # this stays if the comparison raises an error
-        try:
-            is_alike = source.looks_like(new)
-        finally:
-            if not is_alike:
-                self._fail(new.frame, source.frame)
-        if is_alike:
+        self._sources = {new.frame: source.frame}
+        if self._checker.passes(new.frame, new.files, source.files):
             print_lines(
                 f"Frame {new.frame} was rendered as a check, and equals frame {source.frame}."
             )
             self._check.add_passed(new.frame, source.frame)
             self._report({"finding": HoldFinding.CHECKED})
+        self._give_up_after_failure()
 
-    def _fail(self, frame: int, source: int) -> None:
-        channels = sorted(self._check.animated.differing(frame, source))[:_MOST_NAMED]
-        self._failure = CheckFailure(frame=frame, changes=[f"{one} changed" for one in channels])
-        self.give_up(f"frame {frame} differs from frame {source}")
+    def _changes_in(self, frame: int) -> list[str]:
+        channels = sorted(self._check.animated.differing(frame, self._sources[frame]))
+        return [f"{one} changed" for one in channels[:_MOST_NAMED]]
+
+    def _give_up_after_failure(self) -> None:
+        if failure := self._checker.failure:
+            frame = failure["frame"]
+            self.give_up(f"frame {frame} differs from frame {self._sources[frame]}")
 
     def _report(self, facts: HoldFacts) -> None:
         """Print facts for the farm, with the holds if it knows fewer."""
-        # Each task tells of a difference, as the one that has found it may never be completed.
-        if self._failure is not None:
-            print_lines(f"{lines.CHECK_FAILED}{json.dumps(self._failure)}")
+        self._checker.report()
         if self._can_copy and self._equal.held > self.order["known"]:
             self.order["known"] = self._equal.held
             facts.update(self._equal.facts())

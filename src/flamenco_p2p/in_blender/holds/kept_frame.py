@@ -11,13 +11,10 @@ from typing import Any
 
 import bpy
 
-from ...common.check.tolerance import look_alike
 from ...common.formats.image_metadata import edited_header
 from ...common.protocol import lines
-from ..devices.device_choice import uses_card
 from ..outputs.staged_paths import is_retouch, saving
 from ..pictures import previews
-from ..pictures.same_pixels import read_picture
 from ..scene import compositor
 from ..scene.animation import animated_paths
 from ..scene.saved_files import extension_of, node_files, node_path, view_suffixes
@@ -66,13 +63,12 @@ class KeptFrame:
             raise ValueError(f"the animated setting {min(animated)} may change a frame's files")
         self.frame = frame
         self.seconds = seconds
-        self._is_exact = not uses_card(scene)
         self._temporary = tempfile.TemporaryDirectory(
             dir=bpy.app.tempdir, ignore_cleanup_errors=True
         )
         self._folder = Path(self._temporary.name)
         self._preview = self._folder / "preview.jpg"
-        self._files = [
+        self.files = [
             Path(shutil.copyfile(path, self._folder / f"{index}{path.suffix}"))
             for index, path in enumerate(_paths(scene, frame))
         ]
@@ -95,7 +91,7 @@ class KeptFrame:
             return [(key, new_stamps.get(key, text))]
 
         with saving(paths) as targets:
-            for kept, target in zip(self._files, targets, strict=True):
+            for kept, target in zip(self.files, targets, strict=True):
                 _copy_with_metadata(kept, target, change)
         printed = [*(f"Saved: '{path}'" for path in paths), "Time: 00:00.00"]
         if self._preview.exists():
@@ -103,29 +99,6 @@ class KeptFrame:
             copied = shutil.copyfile(self._preview, f"{preview}.jpg")
             printed.append(f"{lines.PREVIEW}{copied}")
         return printed
-
-    def looks_like(self, other: KeptFrame) -> bool:
-        """Return whether all files of two frames show the same, whatever their metadata."""
-        pairs = list(zip(self._files, other._files, strict=True))
-        if self._preview.exists():
-            pairs.append((self._preview, other._preview))
-        return all(
-            self._content(ours) == self._content(theirs) or self._have_same_pixels(ours, theirs)
-            for ours, theirs in pairs
-        )
-
-    def _content(self, path: Path) -> bytes:
-        """Return the bytes of a file after its metadata."""
-        with path.open("rb") as file:
-            edited_header(file, lambda key, text: [(key, text)])
-            return file.read()
-
-    def _have_same_pixels(self, path: Path, other_path: Path) -> bool:
-        """Return whether two files have equal pixels; those of a graphics card may have noise."""
-        ours, theirs = read_picture(path), read_picture(other_path)
-        if not ours.values:  # the file has layers; on a card, the frame or its preview decides
-            return not self._is_exact
-        return look_alike(ours, theirs, is_exact=self._is_exact)
 
 
 def _copy_with_metadata(

@@ -23,7 +23,6 @@ class Account:
     costs: Costs
     frames: int = 0
     saved_s: float = 0.0
-    _checks: int = 0
     _anew_s: float = 0.0  # before the first sample of a frame that is prepared in full
     _frame_s: float = 0.0  # all of that frame
 
@@ -58,14 +57,10 @@ class Account:
         least_s = LEAST_SHARE * self._frame_s * self.frames
         return self.frames >= _TRIAL_FRAMES and self.saved_s < least_s
 
-    def is_check_due(self, frames_ahead: int) -> bool:
-        """Return whether the next frame is checked, which costs about what one frame saves.
 
-        What Cycles fails to renew shows best far from the first frame. So the first check waits
-        until the budget has it, or until the middle of a shorter job.
-        """
-        is_early = self.frames < min(budget.FRAMES_PER_CHECK, max(frames_ahead, 1))
-        return not is_early and self._checks < budget.count_samples(self.frames)
+def is_check_due(unchecked: int, frames_ahead: int) -> bool:
+    """Return whether a scene is checked before the next frame, which `frames_ahead` includes.
 
-    def add_check(self) -> None:
-        self._checks += 1
+    A check costs about what one frame saves, and a Blender that ends loses its unchecked frames.
+    """
+    return frames_ahead <= 1 or min(unchecked, frames_ahead) >= budget.FRAMES_PER_CHECK

@@ -9,13 +9,12 @@ from typing import Any
 from ...common.protocol import lines
 from ...common.protocol.raw_passes import PassFacts, PassRequest
 from ...common.protocol.shared_files import FileVersion, was_saved_again
+from ..check.checker import Checker
 from ..console import print_lines
 from ..costs import Costs
-from ..devices.device_choice import uses_card
 from ..rendering.frame_sequence import FrameSequence
 from .finishing import Finisher, intact_passes
 from .limits import why_no_passes
-from .pass_check import PassCheck
 from .pass_file import PassFile
 from .saving import PassSaver
 
@@ -32,7 +31,9 @@ class FramePasses:
         self._obstacle = why_no_passes(scene)
         self._saver = PassSaver(scene, costs)
         self._finisher = Finisher(scene)
-        self._check = PassCheck()
+        self._checker = Checker(scene)
+        self._is_check_due = False  # it moves on from an ordered frame that has lost its passes
+        self._to_compare: PassFile | None = None
 
     def may_interrupt(self, frame: int, request: PassRequest | None) -> bool:
         """Return whether `prepare` may end the open animation."""
@@ -43,10 +44,12 @@ class FramePasses:
 
     async def prepare(self, frame: int, request: PassRequest | None) -> bool:
         """Set Blender up for a frame; return whether it is finished again instead of rendered."""
-        file = None
+        file = self._to_compare = None
         if request is not None:
-            is_ordered = frame in request["checked"]
-            file = self._check.begin(self._passes_for(frame, request), is_ordered=is_ordered)
+            file = self._passes_for(frame, request)
+            self._is_check_due |= frame in request["checked"]
+        if self._is_check_due:
+            file, self._to_compare = None, file
         if file is None:
             await self.use_own_engine()
         else:
@@ -58,7 +61,7 @@ class FramePasses:
             self._saver.cost.note_closed_animation()
         was_saving = self._saver.is_saving
         may_save = not (file or self._why_not())
-        self._saver.prepare(request if may_save else None, is_check=self._check.is_running)
+        self._saver.prepare(request if may_save else None, is_check=bool(self._to_compare))
         if self._saver.is_saving != was_saving:
             await self._sequence.close()
         return file is not None
@@ -73,16 +76,28 @@ class FramePasses:
         if request is None:
             return
         is_finished = self._finisher.is_open
-        has_passed = self._check.is_running and self._check.end(
-            frame, self._saver.written, is_exact=not uses_card(self._scene)
-        )
-        if is_finished or has_passed:
+        if is_finished or self._passes_check(frame):
             name = dict(request["names"])[frame]
         else:
             name = self._saver.keep(request)
         if name:
             facts = PassFacts(frame=frame, name=name, is_finished_again=is_finished)
             print_lines(f"{lines.RAW_PASSES}{json.dumps(facts)}")
+
+    def _passes_check(self, frame: int) -> bool:
+        """Return whether a frame was rendered as a check, and equals its earlier passes."""
+        if self._to_compare is None:
+            return False
+        try:
+            written = self._saver.written()
+        except (OSError, ValueError):  # the check stays due
+            return False
+        if not self._checker.passes(frame, [written.path], [self._to_compare.path]):
+            self._checker.report()
+            return False
+        self._is_check_due = False
+        print_lines(f"Frame {frame} was rendered as a check, and equals its raw passes.")
+        return True
 
     def close(self) -> None:
         """Give the scene its own settings again, after the end of its animation."""

@@ -64,7 +64,7 @@ class PassFile(NamedTuple):
         for channel in (one for one in self.planes if one.layer == layer):
             letters[channel.pass_name].add(channel.letter)
         return [
-            Pass(name, "".join(sorted(some, key=lambda one: _CHANNEL_ORDER.index(one.upper()))))
+            Pass(name, "".join(sorted(some, key=lambda one: _CHANNEL_ORDER.find(one.upper()))))
             for name, some in letters.items()
         ]
 
@@ -113,10 +113,10 @@ def _planes(
 
 
 def _channel(name: str, header: Header) -> Channel:
-    """Of the parts of a channel's name, only that of the view layer may have dots."""
+    """Of the parts of a name, only the view layer may have dots. Other files may lack some."""
     if "multiView" in header:  # before Blender 5
-        return Channel(*name.rsplit(".", 3))
-    layer, pass_name, letter = name.rsplit(".", 2)
+        return Channel(*["", "", "", *name.rsplit(".", 3)][-4:])
+    layer, pass_name, letter = ["", "", *name.rsplit(".", 2)][-3:]
     return Channel(layer, pass_name, header.get("view", b"").decode(errors="replace"), letter)
 
 

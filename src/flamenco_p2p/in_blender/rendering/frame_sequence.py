@@ -8,7 +8,7 @@ are rendered (`rehearsal`).
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from typing import Any
 
@@ -70,6 +70,7 @@ class FrameSequence:
         self._played_to: int | None = None  # simulations have stored the frames up to this one
         self._fast_forwards = False  # simulations live in the open animation, and end with it
         self._kept_scene: ExitStack | None = None
+        self._last_use: Callable[[], Awaitable[None]] | None = None  # of that scene
         self.kept_scenes = 0  # how often Cycles has begun to keep one
         if self._simulates:  # the simulation in the file may be out of date in a later frame
             scene.frame_current = scene.frame_start
@@ -142,16 +143,27 @@ class FrameSequence:
         """Whether Persistent Data is on by the farm's choice; see `kept_scene`."""
         return self._kept_scene is not None
 
-    async def keep_scene(self) -> None:
-        """Let Cycles keep the scene that it prepares next. Only a new call reads that setting."""
+    async def keep_scene(self, last_use: Callable[[], Awaitable[None]]) -> None:
+        """Let Cycles keep the scene that it prepares next. Only a new call reads that setting.
+
+        `last_use` runs before the scene is let go.
+        """
         await self.close()
+        self._last_use = last_use
         self._kept_scene = ExitStack()
         self._kept_scene.enter_context(changed(self._scene.render, use_persistent_data=True))
         self.kept_scenes += 1
         self._costs.begin_request()  # the frames before say nothing about the next ones
 
     async def let_scene_go(self) -> None:
+        """End the kept scene after its last use."""
+        if self._last_use is not None:
+            await self._last_use()
+        await self.drop_scene()
+
+    async def drop_scene(self) -> None:
         """Give the scene the artist's setting again, with which Cycles frees what it has kept."""
+        self._last_use = None
         if self._kept_scene is not None:
             await self.close()
             self._kept_scene.close()

@@ -83,7 +83,7 @@ class RenderSession:
         """Return from the call that renders frames, so that Blender can do something else."""
         if self._sequence is not None:
             await self._sequence.close()
-            await self._sequence.let_scene_go()
+            await self._sequence.drop_scene()
 
     async def close(self) -> None:
         """End the session's animation, and drop its handlers, its held frames and its image."""
@@ -182,10 +182,11 @@ class RenderSession:
     ) -> None:
         """Let the scene go, unless a request allows keeping it for the same round as before."""
         keeper = self._keeper
-        if order is not None and keeper is not None and keeper.round == order["round"]:
-            keeper.frames_ahead = order["frames_ahead"]
+        if order is not None and keeper is not None and keeper.order["round"] == order["round"]:
+            keeper.order = order
             return
         await sequence.let_scene_go()
+        _report(keeper)
         self._keeper = None
         if order is not None and (scene.render.engine == "CYCLES" or self._passes is not None):
             from ..kept_scene.keeper import SceneKeeper  # other engines keep their scene anyway
@@ -251,9 +252,9 @@ class RenderSession:
         needs_own_calls = request["in_safe_mode"] or (keeps_files and _claims_files(scene))
         stays_open = open_animation.can_stay_open(scene) and not needs_own_calls
         rendered, frame_s = 0, 0.0
-        for frame in frames:
+        for done, frame in enumerate(frames):
             is_ready = not stays_open or sequence.is_ready_for(frame)
-            extra_s = self._interruption_before(frame, request, holds, is_ready=is_ready)
+            extra_s = self._interruption_before(frames[done:], request, holds, is_ready=is_ready)
             if batch is not None and not batch.has_time_for(frame_s + extra_s):
                 break
             began_s = time.perf_counter()
@@ -274,21 +275,27 @@ class RenderSession:
                     await self._offer_for_holds(sequence, frame, batch, holds)
             elif not extra_s:
                 self.costs.reused_s = time.perf_counter() - began_s
-            if batch is not None:
-                if not is_saved:
-                    break
-                if extra_s or not is_ready:
-                    batch.restart_clock()
-                _print_keys(holds, [frame])
-                batch.end_frame()
+            _report(self._keeper)
+            if batch is None:
+                continue
+            if not is_saved:
+                break
+            if extra_s or not is_ready:
+                batch.restart_clock()
+            _print_keys(holds, [frame])
+            batch.end_frame()
         if batch is None:  # a frame may get its key after a later one
             _print_keys(holds, frames)
         return rendered
 
     def _interruption_before(
-        self, frame: int, request: RenderRequest, holds: HeldFrames | None, *, is_ready: bool
+        self, left: list[int], request: RenderRequest, holds: HeldFrames | None, *, is_ready: bool
     ) -> float:
-        """Return what a frame may take in addition: the node ends a Blender that stalls a batch."""
+        """Return what the next frame may take in addition, as the node ends a stalled batch."""
+        frame, for_scene = left[0], 0
+        if self._keeper is not None:
+            self._keeper.frames_in_request = len(left)
+            for_scene = self._keeper.interruptions
         if holds is not None and holds.has_picture(frame):
             interrupts = holds.wants_miniatures(frame)
         else:
@@ -296,9 +303,8 @@ class RenderSession:
             changes_passes = passes is not None and passes.may_interrupt(
                 frame, request["raw_passes"]
             )
-            changes_scene = self._keeper is not None and self._keeper.may_interrupt
-            interrupts = changes_passes or changes_scene or not is_ready
-        return interrupts * self.costs.interruption_s
+            interrupts = changes_passes or not is_ready
+        return max(interrupts, for_scene) * self.costs.interruption_s
 
     async def _render_frame(
         self,
@@ -316,7 +322,7 @@ class RenderSession:
         await sequence.prepare(frame, _discarding(scene, request), stays_open=stays_open)
         is_timed = not (sequence.needs_earlier_frames or is_reused)
         timing = timing_set(scene, costs) if is_timed else nullcontext()
-        with timing, self._keeper.rendering() if self._keeper else nullcontext():
+        with timing, self._keeper.rendering(frame) if self._keeper else nullcontext():
             if not await sequence.render(frame, stays_open=stays_open):
                 return False
         if not is_reused:
@@ -336,6 +342,8 @@ class RenderSession:
             if self._passes is not None:
                 await self._passes.use_own_engine()
             await self._search(sequence, batch, holds, lambda: holds.compare_miniatures(frame))
+        if holds.has_picture(frame) and self._keeper is not None and self._keeper.is_check_due:
+            await sequence.let_scene_go()
         return holds.copy(frame)
 
     async def _prepare(
@@ -351,7 +359,7 @@ class RenderSession:
             return True
         if holds is not None and holds.needs_keys_at_start and not sequence.has_begun:
             await self._make_keys(sequence, frame, batch, holds)
-        if self._keeper is not None and self._keeper.may_interrupt:
+        if self._keeper is not None and self._keeper.interruptions:
             await self._keeper.prepare(frame)
             if batch is not None:  # the node must know of a kept scene if Blender crashes
                 batch.pass_on()
@@ -422,6 +430,11 @@ def _discarding(scene: Any, request: RenderRequest) -> Iterator[None]:
 def _print_keys(holds: HeldFrames | None, frames: Sequence[int]) -> None:
     if holds is not None:
         holds.print_keys(frames)
+
+
+def _report(keeper: SceneKeeper | None) -> None:
+    if keeper is not None:
+        keeper.report()
 
 
 def _claims_files(scene: Any) -> bool:

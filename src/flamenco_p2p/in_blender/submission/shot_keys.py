@@ -12,12 +12,16 @@ from typing import Any
 
 import bpy
 
-from ...common.check.tolerance import Picture
 from ...common.protocol.keys import NeedsEarlierFrames, NoKeys
-from ...common.protocol.miniatures import Miniature, MiniatureRequest, write_miniature
-from ...common.protocol.shot_keys import LONGEST_WAIT_S, KeyAnswer, KeyRequest, PixelFormat
+from ...common.protocol.shot_keys import (
+    LONGEST_WAIT_S,
+    KeyAnswer,
+    KeyRequest,
+    MiniatureRequest,
+    PixelFormat,
+)
+from ..check.checker import Checker
 from ..check.miniatures import render_miniatures
-from ..devices.device_choice import uses_card
 from ..keys.dump import dumping
 from ..keys.key_pass import key_maker, make_keys
 from ..overrides import enforcement
@@ -46,6 +50,8 @@ def answer_and_end(request_path: str) -> None:
         obstacle="",
         needs_earlier_frames=False,
         miniatures=[],
+        confirmed=[],
+        differing=None,
         waiting_s=waiting_s,
         working_s=0.0,
         inputs=[],
@@ -96,14 +102,14 @@ def _add_keys(answer: KeyAnswer, scene: Any, request: KeyRequest) -> None:
 def _add_miniatures(
     answer: KeyAnswer, scene: Any, request: KeyRequest, wanted: MiniatureRequest
 ) -> None:
-    def save(frame: int, picture: Picture) -> None:
-        miniature = Miniature(picture, is_exact=not uses_card(scene))
-        write_miniature(Path(wanted["folder"]), frame, miniature)
-        answer["miniatures"].append(frame)
-
+    folder, checker = Path(wanted["folder"]), Checker(scene)
     with suppress(ValueError):  # full frames are checked instead
-        frames, limit_s = request["frames"], request["limit_s"]
-        render_miniatures(scene, frames, limit_s, save, is_raw=wanted["is_raw"])
+        answer["miniatures"] = render_miniatures(
+            scene, request["frames"], folder, request["limit_s"], is_raw=wanted["is_raw"]
+        )
+    sources = dict(wanted["sources"])
+    answer["confirmed"] = checker.confirmed(sources, Path(wanted["of_later"]), folder)
+    answer["differing"] = checker.failure["frame"] if checker.failure else None
 
 
 def _end_with_submission() -> None:

@@ -258,6 +258,11 @@ class Claims:
         """Return how many of a job's ready tasks are not part of any worker's batch."""
         return job.tally.ready - sum(len(claim.batch) for claim in self if claim.task.job == job.id)
 
+    def count_unreserved(self, job: Job) -> int:
+        """Return how many of the waiting tasks are not reserved to follow a worker's task."""
+        reserved = sum(one.stage is Stage.RESERVED and one.task.job == job.id for one in self)
+        return self.count_waiting(job) - reserved
+
     # --- getting work
 
     def add(self, claim: Claim) -> None:

@@ -419,9 +419,8 @@ class Dispatch(ManagerPart):
         if (job := self._live_state.jobs.get(job_id)) is None:
             return False
         claims = self._claims
-        reserved = sum(one.stage is Stage.RESERVED and one.task.job == job_id for one in claims)
         others = len(claims.workers_on(job_id) - {worker})
-        return scheduling.are_last_tasks(left=claims.count_waiting(job) - reserved, others=others)
+        return scheduling.are_last_tasks(left=claims.count_unreserved(job), others=others)
 
     async def _choose_following(self, worker: Worker, present: TaskKey, batch: int) -> Claim | None:
         if (claim := await self._ready_tasks.take(worker)) is None:

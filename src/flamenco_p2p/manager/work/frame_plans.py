@@ -16,7 +16,7 @@ from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.kept_scenes import SceneOrder
-from flamenco_p2p.farm.levels import KEPT_SCENES
+from flamenco_p2p.farm.levels import CHECKED_SCENES
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
@@ -25,7 +25,7 @@ from flamenco_p2p.manager.work.raw_passes import RawPasses
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.plan.further_blenders import is_start_worthwhile, should_take_over
-from flamenco_p2p.rules.plan.kept_scenes import scene_order
+from flamenco_p2p.rules.plan.kept_scenes import scene_order, tasks_ahead
 from flamenco_p2p.rules.plan.runs import BlenderId
 from flamenco_p2p.wire.tasks import TaskUpdate
 
@@ -94,12 +94,14 @@ class FramePlans(ManagerPart):
         # The permission is fixed once it is sent, as a worker restarts a reserved task whose
         # instructions change.
         if claim.scene_order is UNSET:
-            is_on = self._settings.now.keep_scenes and await self._reads.level() >= KEPT_SCENES
+            is_on = self._settings.now.keep_scenes and await self._reads.level() >= CHECKED_SCENES
             # A retry prepares the scene anew, as reusing the prepared scene may have caused the
             # failure.
             is_retry = claim.chosen is not None and claim.chosen.again
             epochs = assignment.epoch, *(one.epoch for one in assignment.batch)
-            order = scene_order(queue.job, epochs, len(queue.frames.by_blender))
+            waiting, now_s = self._claims.count_unreserved(queue.job), clock.steady_s()
+            tasks = tasks_ahead(queue.frames, claim.blender, len(epochs), waiting, now_s)
+            order = scene_order(queue.job, epochs, tasks * max(1, assignment.steps_total))
             claim.scene_order = order if is_on and not is_retry else None
         return claim.scene_order
 

@@ -2,7 +2,8 @@
 
 Reused pictures are copies of identical ("held") frames, frames kept from an earlier version, and
 frames rendered from a kept scene. The decision that reveals a wrong picture also requeues them, so
-no job is ever completed with one.
+no job is ever completed with one. Likewise, a job's last frame requeues the frames of kept scenes
+that no check has confirmed, as their Blender has ended or got no further task.
 """
 
 from flamenco_p2p.common.errors import Conflict
@@ -42,6 +43,11 @@ def _requeue_wrong_copies(
         # All members must store the same sentence, so the new wording waits until all know it.
         if work.level >= KEPT_SCENES:
             why = "Rendered again, as a check has found a difference"
+        _requeue(work, job, tuple(no for (no,) in rows), why)
+    if 0 < job.n_frames <= job.frames_done:
+        values = job.id, first_epoch(job.requeued, job.restarted)
+        rows = work.db.execute(tasks.TASKS["unchecked"], values)
+        why = "Rendered again, as its kept scene was not checked"
         _requeue(work, job, tuple(no for (no,) in rows), why)
 
 

@@ -7,6 +7,7 @@ import msgspec
 from flamenco_p2p.farm.completion import KeptSource
 from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import JobId, WorkerId
+from flamenco_p2p.farm.jobs import FIRST_EPOCH
 from flamenco_p2p.farm.kept import FinishedFrame
 from flamenco_p2p.rules.frames.blender_arguments import FrameNames
 from flamenco_p2p.rules.frames.frame_state import FrameState, by_frame
@@ -33,10 +34,11 @@ class KeptReads(Reads):
 
     @query
     def finished_frames(self, db: sqlite3.Connection, job: JobId) -> list[FinishedFrame]:
-        """Return the finished frames that were made with the job's present overrides."""
+        """Return the finished frames that have the job's present overrides, and await no check."""
         found = []
+        unchecked = {no for (no,) in db.execute(TASKS["unchecked"], (job, FIRST_EPOCH))}
         for frame, state in sorted(by_frame(frame_states(db, job)).items()):
-            if state.is_earlier:
+            if state.is_earlier or state.task in unchecked:
                 continue
             task = job, state.task
             rows = db.execute(FILES["results_of_attempt"], (*task, state.attempt, ""))

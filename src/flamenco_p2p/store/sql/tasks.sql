@@ -24,6 +24,18 @@ SELECT d.before_no, d.task_no, tasks.frames FROM dependencies d
 SELECT DISTINCT task_no FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
  WHERE job_id = ?1 AND state = 3
    AND (@copied OR @from_kept_scene OR (outcome <> 'completed' AND epoch <= ?2))
+-- name: unchecked
+-- The second kind has skipped frames that an attempt without a report has left, perhaps from a kept scene.
+WITH reports AS MATERIALIZED (
+     SELECT task_no, epoch, nullif(completion, '') AS report FROM attempts WHERE job_id = ?1)
+SELECT task_no FROM reports CROSS JOIN tasks USING (task_no, epoch), json_each(report, '$.kept_scene.scenes') AS scene
+ WHERE job_id = ?1 AND state = 3
+   AND scene.value NOT IN (SELECT value FROM reports, json_each(report, '$.kept_scene.checked'))
+ UNION
+SELECT task_no FROM reports CROSS JOIN tasks USING (task_no, epoch)
+ WHERE job_id = ?1 AND state = 3 AND epoch <= ?2 AND json_extract(report, '$.skipped')
+   AND task_no IN (SELECT task_no FROM reports WHERE report IS NULL)
+   AND EXISTS (SELECT 1 FROM reports WHERE json_extract(report, '$.kept_scene.scenes') IS NOT NULL)
 -- name: kept
 SELECT task_no FROM attempts CROSS JOIN tasks USING (job_id, task_no, epoch)
  WHERE job_id = ? AND state = 3 AND @is_kept ORDER BY task_no

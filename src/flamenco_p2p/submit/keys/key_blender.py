@@ -20,8 +20,7 @@ from flamenco_p2p.common.machine.blender_variables import (
     colour_variables,
     environment_with,
 )
-from flamenco_p2p.common.protocol.miniatures import MiniatureRequest
-from flamenco_p2p.common.protocol.shot_keys import KeyAnswer, KeyRequest
+from flamenco_p2p.common.protocol.shot_keys import KeyAnswer, KeyRequest, MiniatureRequest
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.files.artist_profile import profile_of_checkout
@@ -104,13 +103,6 @@ class KeyBlender:
             has_profile = bool(last.output) and brings_addons(profile)
             launch = Launch(self._command(last, prefix, has_profile=has_profile), {})
             await self._context.spare_blenders.keep(launch, self._running(launch))
-
-    async def render_miniatures(
-        self, files: ShotFiles, frames: Sequence[int], limit_s: float, wanted: MiniatureRequest
-    ) -> list[int]:
-        """Render small test pictures until time runs out, and return the frames that got one."""
-        answer = await self.ask(files, frames, limit_s, miniatures=wanted) if frames else None
-        return answer["miniatures"] if answer else []
 
     async def ask(
         self,

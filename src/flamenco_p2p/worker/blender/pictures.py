@@ -86,24 +86,14 @@ def _write_request(folder: Path, wanted: Conversion) -> None:
     (folder / REQUEST_FILE).write_bytes(json.encode(request))
 
 
-async def look_the_same(
-    pairs: Iterable[tuple[Path, Path]], programs: Programs, *, is_exact: bool = False
-) -> bool:
-    """Return whether the two files of each pair show the same picture. Raises `OSError`.
+async def look_the_same(pairs: Iterable[tuple[Path, Path]], programs: Programs) -> bool:
+    """Return whether the two files of each pair show the same; see `in_blender/check/comparison`.
 
-    Unless `is_exact`, Blender compares differing files with `check/tolerance.look_alike`.
+    No Blender starts if their pixels are equal. Raises `OSError`.
     """
-    differing = await asyncio.to_thread(_differing, pairs)
-    if not differing or is_exact:
-        return not differing
-    return await _compare({"pairs": differing}, programs)
-
-
-def _differing(pairs: Iterable[tuple[Path, Path]]) -> list[tuple[str, str]]:
-    return [(str(a), str(b)) for a, b in pairs if pixel_digest(a) != pixel_digest(b)]
-
-
-async def _compare(request: ComparisonRequest, programs: Programs) -> bool:
+    if not (differing := await asyncio.to_thread(_differing, pairs)):
+        return True
+    request = ComparisonRequest(pairs=differing)
     if isinstance(blender := programs.choose_blender(None), NoBlender):
         raise OSError(blender.reason)
     lines: list[str] = []
@@ -115,6 +105,10 @@ async def _compare(request: ComparisonRequest, programs: Programs) -> bool:
         except process.CannotStart as error:
             raise OSError(str(error)) from error
     return SAME_PICTURES in lines
+
+
+def _differing(pairs: Iterable[tuple[Path, Path]]) -> list[tuple[str, str]]:
+    return [(str(a), str(b)) for a, b in pairs if pixel_digest(a) != pixel_digest(b)]
 
 
 class TestFrame(NamedTuple):

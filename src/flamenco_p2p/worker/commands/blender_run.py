@@ -31,19 +31,19 @@ from flamenco_p2p.farm.holds import HoldFinding, HoldReport
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.kept_scenes import SceneReport
 from flamenco_p2p.files.artifacts.previews import ShownRange
-from flamenco_p2p.files.check_copies import copies_folder
+from flamenco_p2p.files.check_copies import copies_folder, copy_beside, with_earlier_pictures
 from flamenco_p2p.files.images import name_artists_file
 from flamenco_p2p.rules.files.origins import ORIGINS_PLACE, Origins
 from flamenco_p2p.rules.frames.checks import failure_notice
 from flamenco_p2p.rules.frames.kept import COMPARED_FOLDER
 from flamenco_p2p.system import drives
-from flamenco_p2p.system.disk import read_json
+from flamenco_p2p.system.disk import delete_file, read_json
 from flamenco_p2p.worker import process
 from flamenco_p2p.worker.blender import frame_files, output_parser
 from flamenco_p2p.worker.blender.asked_frames import AskedFrames
 from flamenco_p2p.worker.blender.frame_sources import FrameSources
-from flamenco_p2p.worker.blender.kept_check import differs_from_earlier
 from flamenco_p2p.worker.blender.output_parser import BlenderOutput, Effect
+from flamenco_p2p.worker.blender.pictures import look_the_same
 from flamenco_p2p.worker.blender.reads import Findings
 from flamenco_p2p.worker.blender.resident_blender import Setup
 from flamenco_p2p.worker.blender.result_paths import ResultPaths
@@ -443,13 +443,14 @@ class BlenderRun:
         elif line.startswith(lines.CHECK_FAILED):
             failure = msgspec.json.decode(line.removeprefix(lines.CHECK_FAILED), type=CheckFailure)
             await self._context.log(f"The check of frame {failure['frame']} has failed.")
-            await self._report_failed_check(failure_notice(failure["changes"]))
-        elif line.startswith(lines.KEPT_SCENE) and self._context.scene_order:
+            if failure["is_of_kept_scene"]:
+                self._context.holds += HoldReport(finding=HoldFinding.DIFFERS)
+                await self._remark(Notice(remarks.SCENE_DIFFERS))
+            else:
+                await self._report_failed_check(failure_notice(failure["changes"]))
+        elif line.startswith(lines.KEPT_SCENE):  # A task without an order may bring a check.
             kept = msgspec.json.decode(line.removeprefix(lines.KEPT_SCENE), type=SceneReport)
             self._context.kept_scene = (self._context.kept_scene or SceneReport()) + kept
-        elif line.startswith(lines.SCENE_DIFFERS) and self._context.scene_order:
-            await self._context.log(line)
-            await self._report_failed_check(Notice(remarks.SCENE_DIFFERS))
         elif line.startswith(lines.FAST_FORWARD):
             seconds = msgspec.json.decode(line.removeprefix(lines.FAST_FORWARD), type=float)
             self._context.stopwatch.leave_out(seconds)
@@ -601,9 +602,17 @@ class BlenderRun:
         context = self._context
         if context.is_repeated or not self._may_be_check:
             return
-        saved, folders = self._output.saved, context.folders
-        copies = None if folders else copies_folder(self._blendfile, context.job_id)
-        if await differs_from_earlier(saved, folders, context.programs, copies):
+        copies = copies_folder(self._blendfile, context.job_id)
+        pairs = await drives.wait(
+            self._blendfile, with_earlier_pictures, self._output.saved, context.folders, copies
+        )
+        is_same = False  # Files that cannot be compared count as different.
+        with suppress(OSError):
+            is_same = not pairs or await look_the_same(pairs, context.programs)
+            for new, earlier in pairs:
+                if earlier == copy_beside(new):
+                    await drives.wait(earlier, delete_file, earlier)
+        if not is_same:
             await self._report_failed_check(failure_notice(()))
 
     async def _report_failed_check(self, remark: Notice) -> None:

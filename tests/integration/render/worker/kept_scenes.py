@@ -44,3 +44,35 @@ tree.links.new(noise.outputs[0], height.inputs["Height"])
 tree.links.new(height.outputs[0], tree.nodes["Material Output"].inputs["Displacement"])
 """
 """A kept scene has the displacement of its first frame, although that moves."""
+
+ONLY_IN_DEPTH = """
+scene.view_layers[0].use_pass_z = True
+scene.cycles.film_exposure = 0
+"""
+"""The picture itself is black."""
+
+FLASH = """
+scene.render.resolution_x = scene.render.resolution_y = 16
+lamp, tree = bpy.data.lights["Light"], bpy.data.materials["Material"].node_tree
+for frame, lamp.energy in {4: 0, 5: 5, 6: 0}.items():
+    lamp.keyframe_insert("energy", frame=frame)
+strength = tree.nodes.new("ShaderNodeAttribute")
+strength.attribute_type, strength.attribute_name = "VIEW_LAYER", 'objects["Light"].data.energy'
+tree.links.new(strength.outputs[2], tree.nodes["Principled BSDF"].inputs["Emission Strength"])
+"""
+"""A kept scene misses that the cube glows with a lamp, which it does in only one frame."""
+
+JUMP_AWAY = """
+scene.camera.driver_add("location", 2).driver.expression = "5 + frame / 20 + 999 * (frame > 5)"
+"""
+
+
+def cut_away(frame: int) -> str:
+    """Return the change after which a second camera looks at the sky from a frame on."""
+    return f"""
+other = bpy.data.objects.new("Other", scene.camera.data)
+scene.collection.objects.link(other)
+other.location.z = -100
+for frame, camera in ((1, scene.camera), ({frame}, other)):
+    scene.timeline_markers.new("", frame=frame).camera = camera
+"""

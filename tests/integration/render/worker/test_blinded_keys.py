@@ -42,7 +42,7 @@ node.image.source, node.image_user.frame_duration = "SEQUENCE", 8
 """
 WAVE = """
 wave = cube.modifiers.new("", "WAVE")
-wave.time_offset, wave.height, wave.width, wave.speed, wave.use_cyclic = 6, 2, 3, 1, False
+wave.time_offset, wave.height, wave.width, wave.speed, wave.use_cyclic = 6, 2, 2, 1, False
 """
 COMPOSITOR = file_outputs("PNG") + """
 exposure = tree.nodes.new("CompositorNodeExposure")
@@ -142,3 +142,25 @@ def test_miniatures_leave_no_trace(program, tmp_path, change):
     run_tasks(RecordingContext(Programs((program,))), tmp_path / "rendered", ["1..8"])
     (tmp_path / "PNG").rename(tmp_path / "rendered/passes")
     assert contents(tmp_path / "held") == contents(tmp_path / "rendered")
+
+
+def test_miniatures_include_the_files_of_file_output_nodes(forked_embedded, tmp_path):
+    only_in_file = COMPOSITOR.replace('!= "OUTPUT_FILE"', '== "OUTPUT_FILE"')
+    modules = "import bpy; from flamenco_p2p_loaded.in_blender.keys import reading"
+    blind = in_workers(f"{modules}; {blind_to('CompositorNodeTree')}")
+    context = held(forked_embedded, tmp_path, only_in_file + blind + LONG_FRAMES)
+    assert (context.holds.finding, context.holds.copied) == (HoldFinding.DIFFERS, 0)
+    assert len([*tmp_path.rglob("v0001_*")]) == 8
+
+
+def test_a_held_frame_is_checked_in_its_second_layer_on_a_card(forked_embedded, tmp_path):
+    layers = """
+r.image_settings.media_type, scene.view_layers[0].use_solid = "MULTI_LAYER_IMAGE", False
+scene.view_layers.new("Cast")
+"""
+    on_card = in_workers(
+        "from flamenco_p2p_loaded.in_blender.check import checker; checker.uses_card = bool"
+    )
+    context = held(forked_embedded, tmp_path, blinded("lights") + layers + on_card)
+    assert "The check of frame 6 has failed." in "\n".join(context.lines)
+    assert (context.steps, len(context.started)) == (8, 1)

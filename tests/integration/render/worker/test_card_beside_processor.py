@@ -22,7 +22,7 @@ pytestmark = pytest.mark.blender
 CARD, SOFTWARE = "NVIDIA GeForce RTX 4070", "llvmpipe (LLVM 15.0.6, 256 bits)"
 BEGINNING = """
 import bpy, sys
-from flamenco_p2p_in_blender.scene import compositor
+from flamenco_p2p_loaded.in_blender.scene import compositor
 scene = bpy.context.scene
 scene.render.resolution_x = scene.render.resolution_y = 16
 """
@@ -46,7 +46,7 @@ bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
 """
 COMPARES_WITH_NOISE = """
 import bpy, sys
-from flamenco_p2p_in_blender.holds.kept_frame import KeptFrame
+from flamenco_p2p_loaded.in_blender.holds.kept_frame import KeptFrame
 scene = bpy.context.scene
 scene.render.filepath = sys.argv[-1] + "/####"
 scene.frame_end = 1
@@ -55,7 +55,9 @@ first = KeptFrame(scene, 1, 1.0)
 image = bpy.data.images.load(scene.render.frame_path(frame=1))
 image.pixels[0] += 1 / 255
 image.save()
-print("Looks the same:", first.looks_like(KeptFrame(scene, 1, 1.0)), flush=True)
+from flamenco_p2p_loaded.in_blender.check.checker import Checker
+second = KeptFrame(scene, 1, 1.0)
+print("Looks the same:", Checker(scene).passes(1, first.files, second.files), flush=True)
 """
 
 

@@ -320,16 +320,18 @@ def test_only_graphics_cards_may_differ_a_little(program: BlenderProgram, tmp_pa
 import runpy
 calls = runpy.run_path({loader.__file__!r})["load"]()
 from flamenco_p2p_loaded.in_blender.holds.kept_frame import KeptFrame
-def kept(energy, engine):
+from flamenco_p2p_loaded.in_blender.check.checker import Checker
+def kept(energy):
     r.engine, scene.objects["Light"].data.energy = "CYCLES", energy
     bpy.ops.render.render(animation=True)
-    r.engine = engine  # all others count as a graphics card
     return KeptFrame(scene, 1, 0)
 r.filepath, scene.frame_end = "{tmp_path.as_posix()}/#", 1
 for kind in ("OPEN_EXR", "OPEN_EXR_MULTILAYER"):
     calls.set_format(kind)
-    card, similar = kept(1000, "BLENDER_WORKBENCH"), kept(1000.01, "CYCLES")
-    assert card.looks_like(similar) and not similar.looks_like(card), kind
-    assert not card.looks_like(kept(1500, "CYCLES")), kind
+    first, similar, other = map(kept, (1000, 1000.01, 1500))
+    assert not Checker(scene).passes(1, first.files, similar.files), kind
+    r.engine = "BLENDER_WORKBENCH"  # all others count as a graphics card
+    assert Checker(scene).passes(1, first.files, similar.files), kind
+    assert not Checker(scene).passes(1, first.files, other.files), kind
 """
     save(program, tmp_path, comparisons)

@@ -10,7 +10,7 @@ from msgspec import structs
 
 from flamenco_p2p.common.protocol import lines
 from flamenco_p2p.farm.holds import HoldFinding
-from flamenco_p2p.farm.kept_scenes import SceneOrder
+from flamenco_p2p.farm.kept_scenes import SceneOrder, SceneReport
 from flamenco_p2p.worker.blender import resident_blender
 from flamenco_p2p.worker.commands import run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
@@ -19,8 +19,12 @@ from tests.integration.render.worker.kept_scenes import (
     ALL_IS_LISTED,
     ALWAYS_PAYS,
     BLURRED_BALL,
+    FLASH,
     FLIGHT,
+    JUMP_AWAY,
+    ONLY_IN_DEPTH,
     ROLLING_ROCK,
+    cut_away,
     in_keepers,
 )
 from tests.integration.render.worker.test_held_frames import LAGGING_CYCLE, ORDER, save
@@ -31,7 +35,7 @@ from tests.unit.worker.recording_context import RecordingContext
 pytestmark = pytest.mark.main_blender
 
 FRAMES = range(1, 11)
-CHECKED = "is the same from the kept scene as from a new one"
+CHECKED = "The kept scene has the same pictures as a new one"
 FAILING_DRIVER = """
 scene.objects["Cube"].driver_add("location", 0).driver.expression = "1 / (frame - 5)"
 """
@@ -65,7 +69,7 @@ class Shot:
 
         async def run() -> None:
             try:
-                for done, frame in enumerate(frames):
+                for done, frame in enumerate(frames, 1):
                     context.scene_order = SceneOrder(round="1", frames_ahead=len(FRAMES) - done)
                     before(frame)
                     args = ["-o", f"{self._folder}/farm/#", "-f", str(frame)]
@@ -80,6 +84,11 @@ class Shot:
     @property
     def kept_frames(self) -> int:
         return self.context.kept_scene.frames if self.context.kept_scene else 0
+
+    @property
+    def unchecked_scenes(self) -> set[str]:
+        report = self.context.kept_scene or SceneReport()
+        return {*report.scenes} - {*report.checked}
 
     @property
     def log(self) -> str:
@@ -101,7 +110,8 @@ def shot(forked_embedded: BlenderProgram, tmp_path: Path) -> Shot:
 @pytest.mark.parametrize("frames", [FRAMES, (5, 1, 9, 2, 3, 10, 7, 4, 8, 6)], ids=["row", "jumps"])
 def test_a_flight_is_prepared_twice_and_checked_once(shot: Shot, frames: Iterable[int]) -> None:
     shot.render(FLIGHT + "r.image_settings.file_format = 'OPEN_EXR'\n", frames)
-    assert (shot.kept_frames, shot.log.count(CHECKED)) == (8, 1), shot.log
+    assert (shot.kept_frames, shot.log.count(CHECKED)) == (7, 1), shot.log
+    assert not shot.unchecked_scenes
     assert (shot.context.steps, len(shot.context.started)) == (10, 1)
     assert shot.has_blenders_files()
 
@@ -118,7 +128,13 @@ def test_a_moving_object_is_only_kept_by_a_blender_without_races(
 
 def test_a_blurred_object_that_comes_to_rest_has_blenders_shading(shot: Shot) -> None:
     shot.render(BLURRED_BALL)
-    assert (shot.kept_frames, shot.log.count(CHECKED)) == (8, 1), shot.log
+    assert (shot.kept_frames, shot.log.count(CHECKED)) == (7, 1), shot.log
+    assert shot.has_blenders_files()
+
+
+def test_the_check_survives_an_output_with_its_own_colour_management(shot: Shot) -> None:
+    shot.render(FLIGHT + "r.image_settings.color_management = 'OVERRIDE'\n")
+    assert (shot.log.count(CHECKED), len(shot.context.started)) == (1, 1)
     assert shot.has_blenders_files()
 
 
@@ -157,6 +173,16 @@ def test_the_artists_own_tick_is_left_alone(shot: Shot) -> None:
     assert shot.has_blenders_files()
 
 
+def test_a_scene_is_checked_before_it_is_let_go(shot: Shot) -> None:
+    def forbid(frame: int) -> None:
+        if frame > 5:
+            shot.context.scene_order = None
+
+    shot.render(FLIGHT, before=forbid)
+    assert f"{CHECKED} in: 5." in shot.log
+    assert not shot.unchecked_scenes
+
+
 def test_a_task_without_the_order_gets_a_new_scene(shot: Shot) -> None:
     def forbid(frame: int) -> None:
         if frame > 2:
@@ -167,11 +193,28 @@ def test_a_task_without_the_order_gets_a_new_scene(shot: Shot) -> None:
     assert shot.has_blenders_files()
 
 
-def test_the_check_finds_what_the_list_has_missed(shot: Shot) -> None:
-    shot.render(ROLLING_ROCK + ALL_IS_LISTED)
-    assert shot.context.holds.finding is HoldFinding.DIFFERS
+@pytest.mark.parametrize(
+    "gap",
+    [
+        ROLLING_ROCK,
+        ROLLING_ROCK + cut_away(6),
+        ROLLING_ROCK + JUMP_AWAY,
+        ROLLING_ROCK + ONLY_IN_DEPTH,
+        FLASH,
+    ],
+    ids=["at the end", "before a cut", "before a jump of the camera", "in a pass", "in a flash"],
+)
+def test_the_check_finds_what_the_list_has_missed(shot: Shot, gap: str) -> None:
+    shot.render(gap + ALL_IS_LISTED)
+    assert shot.context.holds.finding is HoldFinding.DIFFERS, shot.log
     assert "had another picture when Cycles kept the scene" in shot.context.remarks[0]
-    assert 0 < shot.kept_frames < 5
+    assert shot.unchecked_scenes
+
+
+def test_each_stretch_between_cuts_costs_one_more_frame_of_the_check(shot: Shot) -> None:
+    shot.render(FLIGHT + cut_away(6))
+    assert f"{CHECKED} in: 5, 10." in shot.log
+    assert shot.has_blenders_files()
 
 
 def test_a_driver_that_fails_spoils_no_frame(shot: Shot) -> None:
@@ -182,8 +225,9 @@ def test_a_driver_that_fails_spoils_no_frame(shot: Shot) -> None:
 
 
 def test_a_blender_that_dies_with_its_scene_fails_no_frame(shot: Shot) -> None:
-    shot.render(FLIGHT + in_keepers("account.Account.add_check = lambda _: os._exit(137)"))
+    shot.render(FLIGHT + in_keepers("keeper.SceneKeeper._check = lambda *_: os._exit(137)"))
     assert (shot.log.count(lines.KEEPS_SCENE), len(shot.context.started)) == (1, 2)
+    assert shot.unchecked_scenes
     assert shot.has_blenders_files()
 
 
@@ -203,4 +247,5 @@ def test_holds_are_still_copied(shot: Shot) -> None:
     shot.render(stepped(1, 3, 5, 7, 9))
     assert shot.context.holds.copied == 4
     assert shot.kept_frames
+    assert not shot.unchecked_scenes
     assert shot.has_blenders_files()

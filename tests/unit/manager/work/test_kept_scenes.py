@@ -10,8 +10,9 @@ from flamenco_p2p.farm.holds import HoldFinding, HoldReport
 from flamenco_p2p.farm.ids import JobId, WorkerId, format_id
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.kept_scenes import SceneOrder, SceneReport
-from flamenco_p2p.farm.levels import KEPT_SCENES
+from flamenco_p2p.farm.levels import CHECKED_SCENES
 from flamenco_p2p.farm.statuses import TaskStatus
+from flamenco_p2p.store.reads.kept import KeptReads
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.manager.work.test_second_attempts import CHECKOUT, HOME
@@ -48,12 +49,12 @@ async def render(farm: SmallFarm, worker: WorkerId, **fields: Any) -> SceneOrder
 
 async def test_each_blender_is_told_its_share_of_the_frames(farm: SmallFarm, anna) -> None:
     await job_of(farm, 21, type=JOB_TYPE)
-    assert (await render(farm, anna)).frames_ahead == 21
+    assert (await render(farm, anna)).frames_ahead == 20
     berta = await farm.worker("berta", node=farm.nodes[0].id)
-    assert (await render(farm, berta)).frames_ahead == 10
+    assert (await render(farm, berta)).frames_ahead == 9
 
 
-@pytest.mark.parametrize("level", [KEPT_SCENES - 1])
+@pytest.mark.parametrize("level", [CHECKED_SCENES - 1])
 async def test_no_scene_is_kept_while_a_member_could_not_take_its_frames_back(
     farm: SmallFarm, anna
 ) -> None:
@@ -80,3 +81,35 @@ async def test_a_difference_requeues_frames_of_kept_scenes_also_late_ones(
     await report(farm, berta, late, task_status=TaskStatus.COMPLETED, kept_scene=KEPT)
     assert (await farm.shown(job)).tally.done == 3
     assert [await render(farm, anna) for _ in range(3)] == [None] * 3
+
+
+async def test_a_blender_knows_its_last_task(farm: SmallFarm, anna) -> None:
+    await job_of(farm, 3, type=JOB_TYPE)
+    assert [(await render(farm, anna)).frames_ahead for _ in range(3)] == [2, 1, 0]
+
+
+async def test_frames_of_a_kept_scene_count_only_after_its_check(farm: SmallFarm, anna) -> None:
+    job = await job_of(farm, 5, type=JOB_TYPE)
+    for name in ("lost", "lost", "confirmed", "confirmed"):
+        await render(farm, anna, kept_scene=SceneReport(frames=1, scenes=(name,)))
+    await render(farm, anna, kept_scene=SceneReport(checked=("confirmed",)))
+    assert (await farm.shown(job)).tally.done == 3
+    assert [await render(farm, anna) for _ in range(2)] == [None] * 2
+    assert (await farm.shown(job)).tally.done == 5
+
+
+async def test_a_later_version_cannot_take_unchecked_frames(farm: SmallFarm, anna) -> None:
+    job = await job_of(farm, 3, type=JOB_TYPE)
+    await render(farm, anna)
+    await render(farm, anna, kept_scene=SceneReport(frames=1, scenes=("a",)))
+    assert [one.frame for one in await KeptReads(farm.reads).finished_frames(job)] == [1]
+
+
+async def test_frames_that_a_failed_attempt_has_left_are_rendered_again(
+    farm: SmallFarm, anna
+) -> None:
+    job = await job_of(farm, 2, type=JOB_TYPE)
+    await render(farm, anna, kept_scene=SceneReport(frames=1, scenes=("a",), checked=("a",)))
+    await render(farm, anna, task_status=TaskStatus.FAILED)
+    await render(farm, anna, skipped=1)
+    assert (await farm.shown(job)).tally.done == 1

@@ -1,29 +1,23 @@
-"""Decide which held frames one Blender checks, and compare their miniatures."""
+"""Decide which held frames one Blender checks, in full or as miniatures."""
 
 from __future__ import annotations
 
-import time
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Iterable
 
 from ...common.check import budget
-from ...common.check.tolerance import Picture, look_alike
 from ..check.animated_values import AnimatedValues, Channel
-from ..console import print_lines
 from ..costs import Costs
-from ..devices.device_choice import uses_card
 
 _FEWEST_AHEAD = 12  # held frames get miniatures at once; more with each copy
 _MOST_AHEAD = 100
 _LEAST_MINIATURE_S = 0.2  # until one was timed
 
 
-class HoldCheck:
+class CheckAccount:
     """The account of one Blender for one job."""
 
-    def __init__(self, scene: Any, costs: Costs) -> None:
+    def __init__(self, costs: Costs) -> None:
         self.animated = AnimatedValues()
-        self._scene = scene
         self._costs = costs
         self._copies = 0
         self._checks = 0
@@ -72,26 +66,8 @@ class HoldCheck:
         left_s = earned_s - self._miniatures_s - costs.interruption_s - self._miniature_s
         return left_s if left_s > costs.first_key_s + self._miniature_s else 0.0
 
-    def find_difference(self, sources: Mapping[int, int], limit_s: float) -> int | None:
-        """Return a frame whose miniature differs from that of its source, if there is one."""
-        from ..check.miniatures import render_miniatures  # most jobs never need it
-
-        pictures: dict[int, Picture] = {}
-        began_s = time.perf_counter()
-        try:
-            frames = sorted({*sources, *sources.values()})
-            render_miniatures(self._scene, frames, limit_s, pictures.__setitem__)
-        except ValueError:  # full frames are checked all the same
-            self._miniature_s = float("inf")
-            return None
-        seconds = time.perf_counter() - began_s
+    def add_miniatures(self, seconds: float, count: int, confirmed: Iterable[int]) -> None:
+        """Note the time of some miniatures. If there are none, only full frames are checked."""
         self._miniatures_s += seconds + self._costs.interruption_s
-        self._miniature_s = seconds / len(pictures)
-        is_exact = not uses_card(self._scene)
-        pairs = [pair for pair in sources.items() if {*pair} <= pictures.keys()]
-        for frame, source in pairs:
-            if not look_alike(pictures[source], pictures[frame], is_exact=is_exact):
-                return frame
-            self._confirmed |= {frame, source}
-        print_lines(f"The miniatures of {len(pairs)} held frames equal those of their originals.")
-        return None
+        self._miniature_s = seconds / count if count else float("inf")
+        self._confirmed.update(confirmed)

@@ -2,15 +2,11 @@
 
 import random
 from array import array
-from pathlib import Path
+from itertools import product
 
 import pytest
-from PIL import Image
 
 from flamenco_p2p.common.check.tolerance import Picture, look_alike
-from flamenco_p2p.files.check_copies import places_of_copies, possible_places
-from flamenco_p2p.worker.blender.kept_check import differs_from_earlier
-from flamenco_p2p.worker.programs import BlenderProgram, Programs
 
 WIDTH, HEIGHT = 160, 90
 
@@ -72,21 +68,30 @@ def test_a_small_real_change_is_a_difference(change):
     assert not look_alike(picture(), CHANGES[change]())
 
 
-@pytest.mark.parametrize(("white", "differs"), [(scattered(15), False), (patch(4), True)])
-async def test_fireflies_of_another_device_pass_the_check(
-    forked_embedded: BlenderProgram, tmp_path: Path, white, differs: bool
-) -> None:
-    image = Image.new("RGB", (WIDTH, HEIGHT), "grey")
-    image.save(tmp_path / ".kept.1.png")
-    for place in white:
-        image.putpixel(place, (255, 255, 255))
-    image.save(new := tmp_path / "1.png")
-    assert await differs_from_earlier([str(new)], None, Programs((forked_embedded,))) == differs
+def night(scale, subject=1.0, noise=0.0):
+    """Return a picture with a black sky, a lamp, and a subject that covers 3 % of it."""
+    rng, values = random.Random(subject + noise), array("f")
+    for y, x in product(range(HEIGHT), range(WIDTH)):
+        grey = 0.0 if y > 30 else scale * (subject if x < 14 else 1000 if x > 156 else 1 + x / 99)
+        values.extend([*(grey * (1 + rng.gauss(0, noise)) for _ in range(3)), 1.0])
+    return Picture(WIDTH, HEIGHT, values)
 
 
-def test_a_machine_with_other_paths_finds_the_copy_of_each_pass():
-    names = "out/1.png", "out/front/depth/1.png", "out/back/depth/1.png"
-    places = places_of_copies([Path("/Volumes/nas/film", name) for name in names])
-    for name, place in zip(names, places.values(), strict=True):
-        assert {*possible_places(Path("/mnt/film", name))} & {*places.values()} == {place}
-    assert len({*places.values()}) == len(names)
+@pytest.mark.parametrize("scale", [1e-5, 0.002, 0.02, 0.2, 50])
+def test_the_exposure_decides_neither_on_a_change_nor_on_noise(scale):
+    assert not look_alike(night(scale), night(scale, subject=1.9))
+    # Cards add up floats in any order, and denoisers compute with 11 bits.
+    for noise in (1e-6, 1e-3):
+        assert look_alike(night(scale), night(scale, noise=noise))
+
+
+def test_a_dark_picture_of_8_bits_may_be_rounded_the_other_way_in_many_pixels():
+    ours, theirs = (picture(grey=4 / 255)._replace(step=1 / 255) for _ in range(2))
+    for x, y in scattered(WIDTH * HEIGHT // 20):
+        theirs.values[4 * (y * WIDTH + x)] += (-1) ** x / 255
+    assert look_alike(ours, theirs)
+    assert not look_alike(ours, picture(grey=5 / 255)._replace(step=1 / 255))
+
+
+def test_light_in_a_black_picture_is_a_difference():
+    assert not look_alike(picture(grey=0), picture(grey=1e-4))

@@ -1,9 +1,8 @@
-"""Check reused frames by comparing miniatures: small, quick renders of the new and the old version.
+"""Let Blender compare miniatures, which are small and quick renders, of a new and an old version.
 
 One Blender on this machine renders both, so differences between the farm's machines do not matter.
 """
 
-import asyncio
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -11,9 +10,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from flamenco_p2p import clock
-from flamenco_p2p.common.check import tolerance
 from flamenco_p2p.common.frames.keys import Picture
-from flamenco_p2p.common.protocol.miniatures import MiniatureRequest, read_miniature
+from flamenco_p2p.common.protocol.shot_keys import MiniatureRequest
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.frames.checks import miniature_order
 from flamenco_p2p.submit.keys.key_blender import KeyBlender, ShotFiles
@@ -28,7 +26,7 @@ class _Group(NamedTuple):
 
 
 @dataclass(eq=False)
-class MiniatureCheck:
+class Miniatures:
     """Compares miniatures of the frames that a new version reuses with those of the originals.
 
     After `run`, `confirmed` has the frames that look the same. `differing` is a frame that does
@@ -67,25 +65,20 @@ class MiniatureCheck:
         old = next(iter(await self._search.files_of(group.job_id)), None)
         if old is None:
             return
-        order = miniature_order(frames)
+        order, is_raw = miniature_order(frames), group.is_raw
         async with (
             temporary_folder(self._folder) as of_new,
             temporary_folder(self._folder) as of_old,
         ):
-            request = MiniatureRequest(folder=str(of_new), is_raw=group.is_raw)
-            made = await self._blender.render_miniatures(self._new, order, limit_s, request)
-            earlier = [*dict.fromkeys(frames[one] for one in made)]
-            request = MiniatureRequest(folder=str(of_old), is_raw=group.is_raw)
-            both = {*await self._blender.render_miniatures(old, earlier, limit_s, request)}
-            if await self._search.is_unchanged(old):
-                pairs = {one: frames[one] for one in made if frames[one] in both}
-                await asyncio.to_thread(self._judge, pairs, of_new, of_old)
-
-    def _judge(self, pairs: Mapping[int, int], of_new: Path, of_old: Path) -> None:
-        for frame, earlier in sorted(pairs.items()):
-            new, old = read_miniature(of_new, frame), read_miniature(of_old, earlier)
-            is_exact = new.is_exact and old.is_exact
-            if not tolerance.look_alike(old.picture, new.picture, is_exact=is_exact):
-                self.differing = frame
+            wanted = MiniatureRequest(folder=str(of_new), is_raw=is_raw, of_later="", sources=())
+            new = await self._blender.ask(self._new, order, limit_s, miniatures=wanted)
+            if not (sources := [(one, frames[one]) for one in new["miniatures"]] if new else []):
                 return
-            self.confirmed.add(frame)
+            wanted = MiniatureRequest(
+                folder=str(of_old), is_raw=is_raw, of_later=str(of_new), sources=sources
+            )
+            earlier = [*dict.fromkeys(source for _, source in sources)]
+            answer = await self._blender.ask(old, earlier, limit_s, miniatures=wanted)
+        if answer and await self._search.is_unchanged(old):
+            self.confirmed.update(answer["confirmed"])
+            self.differing = answer["differing"]
