@@ -84,7 +84,9 @@ async def _open_websocket(request: web.Request) -> web.WebSocketResponse:
 
 async def serve_snapshot(request: web.Request, farm: Farm) -> web.StreamResponse:
     gid, least = _requested_snapshot(request)
-    async with farm.snapshots.serve(gid, least) as stream:
+    caller = parse_id(request.headers.get(peer_protocol.NODE_HEADER, ""))
+    is_temporary = caller in farm.cluster.temporary_nodes()
+    async with farm.snapshots.serve(gid, least, is_for_temporary=is_temporary) as stream:
         sha256, size = stream.snapshot.sha256, stream.size
         start = _range_start(request, f'"{sha256}"', size)
         response = web.StreamResponse(

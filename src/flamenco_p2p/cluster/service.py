@@ -72,6 +72,7 @@ class ClusterService:
         self.replica: Replica = Replica(
             folder, own.node, bus, reader_lock, self.reads, machine=f"“{config.name}”",
             fetch=lambda *wanted: self._snapshot_schedule.fetch_snapshot(*wanted),
+            is_temporary=lambda node: self.membership.is_temporary(node),
         )  # fmt: skip
         self.membership = membership = Membership(config, own, self.replica, folder, port)
         self.transport = membership.transport = Transport(
@@ -121,7 +122,8 @@ class ClusterService:
             self.replica.start(self._initial_state(opened), self.transport, self)
         await asyncio.to_thread(self.data_loss.load)
         self.replica.bus.subscribe(self.membership.on_event)
-        self.replica.bus.subscribe(self.consistency_check.on_event)
+        if not self._config.temporary:  # Its rows differ, as it gets no secrets.
+            self.replica.bus.subscribe(self.consistency_check.on_event)
         self.replica.bus.subscribe(self.lock.on_event)
         await self.membership.load()
         await self.lock.load()

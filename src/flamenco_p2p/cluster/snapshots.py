@@ -6,13 +6,13 @@ import logging
 import os
 import shutil
 import sqlite3
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from functools import partial
 from http import HTTPStatus
 from pathlib import Path
-from typing import BinaryIO, Final
+from typing import BinaryIO, Final, Protocol
 
 import aiohttp
 from msgspec import Struct
@@ -109,10 +109,14 @@ class SnapshotSchedule:
         if self.store.newest_bytes < MAX_FINAL_BACKUP_BYTES:
             await self.make_backup()
 
-    async def find_snapshot(self, gid: bytes, min_index: int) -> ServedSnapshot:
+    async def find_snapshot(
+        self, gid: bytes, min_index: int, *, is_for_temporary: bool = False
+    ) -> ServedSnapshot:
         await self.replica.wait_applied(min_index, APPLY_TIMEOUT_S)
         snapshot = await self.store.get_or_make(gid, min_index)
         self.replica.compaction.newest_snapshot = snapshot.base
+        if is_for_temporary:
+            snapshot = await self.store.without_secrets(snapshot)
         return ServedSnapshot(snapshot.path, snapshot.sha256, snapshot.base.index)
 
     async def replace_tables(self, min_index: int) -> None:
@@ -181,6 +185,8 @@ class SnapshotStore:
     def __post_init__(self) -> None:
         self._make_lock = asyncio.Lock()
         self._newest: Snapshot | None = None
+        # The key is the digest of the whole snapshot.
+        self._without_secrets: dict[str, Snapshot] = {}
 
     @property
     def newest(self) -> SnapshotMetadata | None:
@@ -232,6 +238,20 @@ class SnapshotStore:
                 )
             return snapshot
 
+    async def without_secrets(self, whole: Snapshot) -> Snapshot:
+        """Return a snapshot as temporary nodes get it. Raises `TemporarilyUnavailable`."""
+        async with self._make_lock:
+            made = self._without_secrets.get(whole.sha256)
+            if made is None or not await asyncio.to_thread(made.path.exists):
+                try:
+                    make = snapshots.snapshot_without_secrets
+                    made = await asyncio.to_thread(make, whole, self.folder)
+                except (sqlite3.Error, OSError) as error:
+                    why = f"The farm's data cannot be copied: {error}."
+                    raise TemporarilyUnavailable(why, remedy="Try again soon.") from error
+                self._without_secrets = {whole.sha256: made}
+            return made
+
     async def _newest_if_fits(self, gid: bytes, min_index: int) -> Snapshot | None:
         newest = self._newest
         if newest is None or newest.base.index < min_index:
@@ -257,17 +277,24 @@ class SnapshotStream(Struct, frozen=True):
     chunks: Callable[[int], AsyncIterator[bytes]]  # This yields the file from a given offset on.
 
 
+class SnapshotFinder(Protocol):
+    async def __call__(
+        self, gid: bytes, min_index: int, /, *, is_for_temporary: bool
+    ) -> ServedSnapshot | None: ...
+
+
 @dataclass(eq=False)
 class SnapshotServer:
     """Sends snapshots to other nodes: a few at a time, and not faster than the network can bear."""
 
-    # This function finds a snapshot, given a generation and the lowest acceptable index.
-    find: Callable[[bytes, int], Awaitable[ServedSnapshot | None]]
+    find: SnapshotFinder
     _active: int = 0
     _free_s: float = 0.0  # When the next chunk of any transfer may be sent.
 
     @asynccontextmanager
-    async def serve(self, gid: bytes, min_index: int) -> AsyncIterator[SnapshotStream]:
+    async def serve(
+        self, gid: bytes, min_index: int, *, is_for_temporary: bool = False
+    ) -> AsyncIterator[SnapshotStream]:
         """Open a snapshot of generation `gid` at or above `min_index`, to send it.
 
         Raises `TemporarilyUnavailable` while too many are being sent, and `Unknown` if there is no
@@ -280,7 +307,7 @@ class SnapshotServer:
             )
         self._active += 1
         try:
-            snapshot = await self.find(gid, min_index)
+            snapshot = await self.find(gid, min_index, is_for_temporary=is_for_temporary)
             if snapshot is None:
                 raise Unknown("This machine has no such copy of the farm's data.")
             file = await asyncio.to_thread(snapshot.path.open, "rb")

@@ -13,11 +13,15 @@ from urllib.parse import unquote, urlsplit
 
 import msgspec
 
-from flamenco_p2p.farm.hooks import Hook
+from flamenco_p2p.farm.hooks import HOOK_PREFIX, Hook
 from flamenco_p2p.farm.lock import LINK_PREFIX, Access
 from flamenco_p2p.rules.lock import find_link
 
 MASK: Final = "***"
+
+# The farm's hooks, its provider, and its accounts for messages are stored under these keys. Only
+# the manager uses them, and a temporary node never manages.
+SECRET_PREFIXES: Final = (HOOK_PREFIX, "chat.", "mail.", "mqtt.")
 
 _MIN_SECRET: Final = 8
 _MIN_TOKEN: Final = 16  # Shorter parts of an address are ordinary words, such as "webhooks".

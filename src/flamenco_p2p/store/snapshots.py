@@ -21,6 +21,7 @@ from flamenco_p2p.store.farm_state import load_metadata
 from flamenco_p2p.store.quarantine import move_to_quarantine, unused_name
 from flamenco_p2p.store.raft_log import RaftLog
 from flamenco_p2p.store.tables import newest_level
+from flamenco_p2p.store.without_secrets import copy_without_secrets
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE, flush, rename_durably, sqlite_side_files
 
 log = logging.getLogger(__name__)
@@ -67,6 +68,21 @@ def make_snapshot(farm_db: Path, folder: Path) -> Snapshot:
     for old in [known for known in _files(folder) if known != path][MAX_KEPT - 1 :]:
         old.unlink(missing_ok=True)
     return made
+
+
+def snapshot_without_secrets(whole: Snapshot, folder: Path) -> Snapshot:
+    """Make the copy of a snapshot that temporary nodes get, in place of the previous one.
+
+    Blocks; raises `OSError` and `sqlite3.Error`.
+    """
+    part, path = folder / "unfinished", folder / "without-secrets"
+    _delete(part)
+    try:
+        copy_without_secrets(whole.path, part)
+        rename_durably(part, path)
+    finally:
+        _delete(part)
+    return Snapshot(path, whole.base, path.stat().st_size, _digest(path))
 
 
 def stored_snapshots(folder: Path) -> list[Snapshot]:

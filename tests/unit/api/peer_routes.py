@@ -31,7 +31,7 @@ class Shelf:
         self.snapshot = ServedSnapshot(path, hashlib.sha256(content).hexdigest(), 47)
         self.asked: list[tuple[bytes, int]] = []
 
-    async def find(self, gid: bytes, least: int) -> ServedSnapshot | None:
+    async def find(self, gid: bytes, least: int, **_: bool) -> ServedSnapshot | None:
         """Return the snapshot if it is good enough."""
         self.asked.append((gid, least))
         return self.snapshot if gid == GID and least <= self.snapshot.index else None
@@ -58,6 +58,9 @@ class _NoMembers:
     def is_member_address(self, address: str) -> bool:
         """Return False."""
         return False
+
+    def temporary_nodes(self) -> frozenset[bytes]:
+        return frozenset()
 
 
 @asynccontextmanager

@@ -22,6 +22,7 @@ from flamenco_p2p.cli.node.log_setup import LEVELS, node_log
 from flamenco_p2p.cli.node.signals import StopSignals, wake_loop_on_signals
 from flamenco_p2p.cli.output import print_line, print_lines, print_note
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
+from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
 from flamenco_p2p.common.errors import Conflict, FarmError, NodeRestarting, Refused
 from flamenco_p2p.common.machine.node_search import (
     OWN_FOLDER,
@@ -335,6 +336,8 @@ def check_temporary(config: Config, flags: Mapping[str, Any], data_dir: Path) ->
                 remedy="Add --temporary.",
             )
         if is_marked:
+            # Its copy of the farm's data lacks the secrets, so it joins anew and gets a whole one.
+            (data_dir / LEFT_FARM_MARK).touch()
             mark.unlink()
         return
     if not config.worker:

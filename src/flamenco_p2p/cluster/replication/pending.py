@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple, Protocol
 
 import msgspec
+from msgspec import structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.common import errors
@@ -22,6 +23,7 @@ from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.types import Entry, EntryKind, GenerationId, MemberId, SnapshotMetadata
 from flamenco_p2p.store.farm_state import DecisionResult
+from flamenco_p2p.store.without_secrets import entry_without_secrets
 from flamenco_p2p.wire.cluster.decisions import encode_batch, encode_decision
 
 MAX_IN_ENTRY = 500
@@ -247,8 +249,11 @@ class RaftMessageSender(Protocol):
 class PendingMessages:
     """Holds each consensus message back until the data that it promises is on disk."""
 
-    def __init__(self, sender: RaftMessageSender) -> None:
+    def __init__(
+        self, sender: RaftMessageSender, is_temporary: Callable[[NodeId], bool] = lambda _: False
+    ) -> None:
         self._sender = sender
+        self._is_temporary = is_temporary
         self._requested_token = self._persisted_token = 0
         self._held: list[e.Send] = []
         self._member_id: MemberId | None = None
@@ -278,8 +283,12 @@ class PendingMessages:
         if send.after > self._persisted_token:
             self._held.append(send)
             return
-        droppable = isinstance(send.envelope.body, m.AppendEntries | m.SnapshotOffer | m.RowChunk)
-        self._sender.send(send.to, m.encode(send.envelope), droppable=droppable)
+        envelope, body = send.envelope, send.envelope.body
+        if isinstance(body, m.AppendEntries) and body.entries and self._is_temporary(send.to):
+            entries = tuple(map(entry_without_secrets, body.entries))
+            envelope = structs.replace(envelope, body=structs.replace(body, entries=entries))
+        droppable = isinstance(body, m.AppendEntries | m.SnapshotOffer | m.RowChunk)
+        self._sender.send(send.to, m.encode(envelope), droppable=droppable)
 
     def broadcast(self, broadcast: e.Broadcast) -> None:
         """Send a message to all nodes without waiting, as a broadcast promises nothing on disk."""

@@ -65,6 +65,7 @@ class Replica:
     reads: FarmReads
     fetch: SnapshotFetcher
     machine: str = "this machine"  # Messages for people call this machine by this name.
+    is_temporary: Callable[[NodeId], bool] = lambda _: False
 
     def __post_init__(self) -> None:
         self._writer = writer.DatabaseWriter(
@@ -118,7 +119,8 @@ class Replica:
 
         If `state` is the error that `open` has raised, this node only observes who leads.
         """
-        self._messages, self._listener = pending.PendingMessages(sender), listener
+        self._messages = pending.PendingMessages(sender, self.is_temporary)
+        self._listener = listener
         if isinstance(state, ProgramTooOld):
             self._observe(state)
         else:

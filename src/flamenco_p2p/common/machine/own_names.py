@@ -63,7 +63,7 @@ DATA_FOLDER: Final = Names(
         rf"|{_DATABASE}(\.new)?{_SIDE}",
     ),
     _Row("attic|worker/attic", rf"({_DATABASE}|outbox\.sqlite)\.[0-9]+{_SIDE}"),
-    _Row("snapshots", rf"([0-9]{{19}}\.{_SHA}\.db|unfinished){_SIDE}"),
+    _Row("snapshots", rf"([0-9]{{19}}\.{_SHA}\.db|unfinished|without-secrets){_SIDE}"),
     _Row("incoming", rf"{_SHA}\.(db|part){_SIDE}"),
     _Row("hooks", rf"[a-z0-9_-]+\.json{_PART}"),
     _Row("hooks/commands", rf"running\.json{_PART}"),

@@ -1,12 +1,18 @@
-"""Temporary nodes that come with a link leave nothing behind in the list of machines."""
+"""Temporary nodes get no secrets, and leave nothing behind in the list of machines."""
 
+import asyncio
 import operator
 from functools import partial
 from pathlib import Path
 
 import pytest
 
+from flamenco_p2p import routes
+from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.client.lines import lines_of
+from flamenco_p2p.cluster.replication.replica import Replica
+from flamenco_p2p.farm.ids import NodeId
+from flamenco_p2p.wire.farm_info import NamedMachine
 from tests.integration.farm.locked.farms import Studio, locked_farm, submit, until
 
 ROUNDS = "flamenco_p2p.manager.lock.ABSENT_ROUNDS"
@@ -56,5 +62,61 @@ async def test_a_lock_keeps_in_whoever_is_connected(tmp_path: Path) -> None:
         assert listed == {"anna": False, "ben": False, "cloud": True}
         await studio.locked("ben", "cloud")
         await submit(cloud, "from the cloud")
+    finally:
+        await studio.stop()
+
+
+async def plant_secrets(farm: FarmClient, secret: str) -> None:
+    await farm.change_settings(
+        {
+            "mail.server": f"smtp://farm:{secret}@127.0.0.1:9",
+            "chat.webhook": f"http://127.0.0.1:9/{secret}",
+            "mqtt.client.password": secret,
+            "manager_name": secret[-5:],
+        }
+    )
+    receiver = {"address": f"http://127.0.0.1:9/{secret}", "headers": {"Key": secret}}
+    await farm.save_hook("review", receiver)
+    await farm.set_provider({**receiver, "node": (await farm.cluster())["manager"]["id"]})
+
+
+def files_with(secret: str, folder: Path) -> list[Path]:
+    files = (path for path in folder.rglob("*") if path.is_file())
+    return [path for path in files if secret.encode() in path.read_bytes()]
+
+
+async def test_a_temporary_node_gets_no_secret_by_snapshot_log_or_merge(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    studio, received, receive = Studio(tmp_path), bytearray(), Replica.receive
+
+    def record(replica: Replica, node: NodeId, data: bytes, **more: bool) -> None:
+        if replica.folder.name == "cloud":
+            received.extend(data)
+        receive(replica, node, data, **more)
+
+    async def has_name(name: str) -> None:
+        await until(studio.users["cloud"].cluster, lambda now: now["farm"] == name)
+
+    monkeypatch.setattr(Replica, "receive", record)
+    try:
+        anna = await studio.start("anna")
+        await plant_secrets(anna, "Birnbaum41-older")
+        await plant_secrets(anna, "Birnbaum41-first")
+        await studio.start("cloud", "anna", temporary=True)
+        await has_name("first")
+        await plant_secrets(anna, "Birnbaum41-later")
+        await has_name("later")
+
+        ben = await studio.start("ben")
+        await plant_secrets(ben, "Birnbaum41-other")
+        await anna.accept_farm((await ben.cluster())["farm_id"], "other")
+        await ben.call(routes.JOIN_BY_ADDRESS, body=NamedMachine(address=studio.nodes["anna"].url))
+        await has_name("other")
+
+        assert b"other" in received
+        assert b"Birnbaum41" not in received
+        assert not await asyncio.to_thread(files_with, "Birnbaum41", tmp_path / "cloud")
+        assert await asyncio.to_thread(files_with, "Birnbaum41-other", tmp_path / "anna")
     finally:
         await studio.stop()
