@@ -11,6 +11,7 @@ from msgspec import structs
 
 from flamenco_p2p.api import request_context as api
 from flamenco_p2p.api.access import READ_ONLY_VISITORS, is_from_this_machine
+from flamenco_p2p.api.membership import require_other_manager
 from flamenco_p2p.api.request_context import FARM, Farm, caller_of, context_of
 from flamenco_p2p.common import errors
 from flamenco_p2p.common.errors import Conflict, Gone, NotAllowed, Unknown
@@ -173,16 +174,7 @@ async def remove_machine(request: web.Request, farm: Farm) -> None:
             remedy="Press “Remove” on another machine's page, or run `flamenco-p2p leave` on "
             "this one.",
         )
-    # If the manager removed itself, nobody would hear its answer. So another node must take over
-    # first.
-    if node == farm.node_id:
-        await farm.departure.hand_over()
-        if (manager := farm.cluster.manager()) is None or not manager.here:
-            raise errors.NotManager
-        raise Conflict(
-            f"“{machine.name}” manages the farm, and no other machine can take over now.",
-            remedy="Switch it off, then remove it.",
-        )
+    await require_other_manager(farm, node, machine.name)
     await farm.manager.access.remove(key)
     with suppress(Unknown):
         await farm.manager.machines.let_go(node)

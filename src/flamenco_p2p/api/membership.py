@@ -13,7 +13,7 @@ from flamenco_p2p.api.access import failure_for, is_from_this_machine, require_o
 from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import FARM, Farm, read_id
 from flamenco_p2p.client.peer_session import PeerSession
-from flamenco_p2p.common.errors import FarmError, NotAllowed, Refused
+from flamenco_p2p.common.errors import Conflict, FarmError, NotAllowed, NotManager, Refused
 from flamenco_p2p.common.text import truncate
 from flamenco_p2p.config import parse_host
 from flamenco_p2p.farm.cluster import ForeignFarmView, NodeView, Unplugging
@@ -194,11 +194,30 @@ async def forget_machine(request: web.Request, farm: Farm) -> None:
     node = NodeId(read_id(request.match_info["node_id"], "machine", "`flamenco-p2p nodes --json`"))
     if parse_id(request.headers.get(NODE_HEADER, "")) == node:
         await machines.let_go(node)
+    elif request.query.get("even_if_on") == "true":
+        await require_other_manager(farm, node, farm.config.name)
+        await machines.let_go(node)
     else:
         await machines.forget(node, lose_results=request.query.get("lose_results") == "true")
     for key, machine in farm.lock.access.machines.items():
         if machine.node == format_id(node):
             await farm.manager.access.remove(key)
+
+
+async def require_other_manager(farm: Farm, node: NodeId, name: str) -> None:
+    """Before `node` is removed, let another node take over if it is this one, the manager.
+
+    If the manager removed itself, nobody would hear its answer. Raises `NotManager` and `Conflict`.
+    """
+    if node != farm.node_id:
+        return
+    await farm.departure.hand_over()
+    if (manager := farm.cluster.manager()) is None or not manager.here:
+        raise NotManager
+    raise Conflict(
+        f"“{name}” manages the farm, and no other machine can take over now.",
+        remedy="Switch it off, then remove it.",
+    )
 
 
 async def check_reachability(request: web.Request) -> wire.Reach:

@@ -8,7 +8,7 @@ from aiohttp.typedefs import Handler
 
 from flamenco_p2p import routes
 from flamenco_p2p.api.request_context import FARM, Farm, context_of, read_record
-from flamenco_p2p.farm.ids import RequestId
+from flamenco_p2p.farm.ids import RequestId, format_id
 from flamenco_p2p.rules.cluster.network_interfaces import Interface
 from flamenco_p2p.system import networks
 from flamenco_p2p.wire import farm_info as wire
@@ -49,6 +49,11 @@ async def fetch_networks(farm: Farm) -> wire.Networks:
             fingerprint=network_id,
             is_trusted=known.trusts(network_id),
             is_public=network_id in public,
+            joined=tuple(
+                wire.JoinedMachine(format_id(one.id), one.name)
+                for one in farm.cluster.other_nodes()
+                if known.has_joined_on_withdrawn(one.id, network_id)
+            ),
         )
 
     tunnels = (link for link in known.nearby.links() if link.interface.is_tunnel)

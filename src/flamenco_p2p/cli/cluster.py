@@ -18,6 +18,7 @@ from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.library.lookup import NoMatch, match_one
 from flamenco_p2p.wire.farm_info import (
     Cluster,
@@ -149,7 +150,13 @@ def home(*, adapter: str | None, undo: bool) -> None:
     for network in chosen:
         print_line(f"New machines can {change} on {network.network} ({network.interface}).")
     if undo:
-        print_line("The farm is closed to strangers there. Machines that have joined stay in it.")
+        print_line("The farm is closed to strangers there.")
+        now = call(routes.FETCH_NETWORKS)
+        if names := {each.name for one in (*now.networks, *now.vpns) for each in one.joined}:
+            print_line(
+                f"These have joined there, and stay in the farm: {join_names(sorted(names))}. "
+                "Remove those that are not yours under Settings on this machine's page."
+            )
         return
     print_line("Unless the farm is locked, everybody there can use it.")
     if any(one.is_public for one in chosen):

@@ -120,6 +120,7 @@ class LeaderDuties:
             one.node: one
             for one in filter(None, map(membership.greetings.get, staying))
             if not one.temporary and membership.lock.connector.admits(one.public_key)
+            if not membership.stays_removed(one.node)
         }
         for node, one in greetings.items():
             if membership.nodes.get(node) != (one.name, one.public_key):

@@ -186,6 +186,8 @@ class Membership(NetworkPolicy):
                 self.nodes.pop(node, None)
                 self.removed.add(node)
                 self.address_book.forget(node)
+                self.networks.forget_meeting(node)
+                self.transport.on_access_changed()  # On a foreign network, it is a stranger now.
             case NodeChanged(node=node, name=name, public_key=key):
                 self.nodes[node] = (name, key)
                 self.removed.discard(node)
@@ -317,6 +319,12 @@ class Membership(NetworkPolicy):
     def is_key_of_member(self, key: bytes) -> bool:
         return bool(key) and any(key == known for _, known in self.nodes.values())
 
+    def stays_removed(self, node: NodeId) -> bool:
+        """Return whether a node was removed, and has not come back on a way that admits it."""
+        peer, connector = self.transport.peer(node), self.lock.connector
+        is_back = peer is not None and connector.admits_at(peer.key, peer.address.host)
+        return node in self.removed and not is_back
+
     def on_named_host(self, host: str) -> None:
         """Let a new node talk for a while with the machine that a person has named.
 
@@ -339,6 +347,7 @@ class Membership(NetworkPolicy):
             if peer.url and not self.is_temporary(peer.node):
                 self._record_address(peer)
                 self._record_details(self.greetings[peer.node])
+                self.networks.note_meeting(peer.node, peer.address.host)
 
     def _record_address(self, peer: Connection) -> None:
         # The port that was dialled is recorded instead of the one in the peer's greeting, as a

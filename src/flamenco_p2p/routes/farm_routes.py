@@ -132,7 +132,8 @@ FORGET_MACHINE = Route[None, None](
     "Remove a machine that is gone from the farm, with its workers. If it comes back, it joins "
     "again.",
     Role.EVERYTHING, Routing.MANAGER_WRITE, errors=(404, 409),
-    query={"lose_results": "true: even if undelivered results are lost."})
+    query={"lose_results": "true: even if undelivered results are lost.",
+           "even_if_on": "true: also if it runs; it stays out on networks that are not trusted."})
 RENDER_TEST_FRAME = Route[None, machines.TestFrame](
     "POST", "/api/p2p/v1/nodes/{node_id}/test-frame", "machines.render_test_frame",
     "Render a frame of the bundled test scene on a machine.",

@@ -32,7 +32,7 @@ def trust_question(neighbour: Neighbour) -> TrustQuestion:
     name, address, on = neighbour.name, neighbour.address, neighbour.network
     values: dict[str, str | int | float | bool] = {
         "short": f"“{name}”" if name else address,
-        "machine": f"“{name}” at {address}" if name else f"The machine at {address}",
+        "machine": f"“{name}” at {address}" if name else f"the machine at {address}",
         "adapter": on.interface,
         "word": f'"{on.interface}"' if " " in on.interface else on.interface,
     }

@@ -198,10 +198,16 @@ class HomeNetworks(Struct, frozen=True, kw_only=True):
     fingerprints: Annotated[tuple[_Fingerprint, ...], Meta(min_length=1, max_length=32)]
 
 
+class JoinedMachine(Struct, frozen=True):
+    id: str
+    name: str
+
+
 class Network(Struct, frozen=True, kw_only=True):
     """A network of the answering node. `fingerprint`: how the farm recognises the network.
 
     `is_public`: its addresses are public ones, so its other machines are likely strangers'.
+    `joined`: the farm's machines that have joined there, once its trust is withdrawn.
     """
 
     interface: str
@@ -210,6 +216,7 @@ class Network(Struct, frozen=True, kw_only=True):
     fingerprint: str
     is_trusted: bool = False
     is_public: bool = False
+    joined: tuple[JoinedMachine, ...] = ()
 
 
 class Networks(Struct, frozen=True, kw_only=True):

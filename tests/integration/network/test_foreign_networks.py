@@ -307,6 +307,29 @@ def test_a_laptop_is_asked_once_about_each_network_on_which_it_sees_another_node
     travel.wait_status(401)
 
 
+@pytest.mark.parametrize("guest_manages", [False, True])
+def test_a_machine_that_has_joined_can_be_removed_once_the_network_is_not_trusted(
+    make_studio: StudioFactory, guest_manages: bool
+) -> None:
+    travel = Travel(studio := make_studio(5))
+    pair = [travel.laptop, travel.guest]
+    studio.start(pair)
+    studio.wait_keys_known(pair)
+    if (studio.manager(pair) is pair[1]) != guest_manages:
+        pair.reverse()
+    own, guest = pair
+    assert f"stay in the farm: {guest.name}" in own.run("home", "--undo")
+    studio.wait_one_farm(pair)
+    (joined,) = own.get(routes.FETCH_NETWORKS.path)["networks"][0]["joined"]
+    path = routes.FORGET_MACHINE.url(joined["id"]) + "?even_if_on=true"
+    assert own.ask("DELETE", path).status == 204
+    studio.wait_one_farm([own])
+    own.run("settings", "manager_name", FARM_NAME)
+    studio.wait_one_farm([guest])
+    assert own.cluster().roles.keys() == {own.name}
+    assert guest.cluster().farm != FARM_NAME
+
+
 def test_a_laptop_joins_a_locked_farm_with_a_code_alone(travel: Travel) -> None:
     studio, owner, laptop = travel.studio, travel.laptop, travel.desk
     owner.run("lock", "--yes")

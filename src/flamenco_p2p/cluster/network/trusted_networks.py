@@ -11,6 +11,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.cluster.network.own_trust import OwnTrust
 from flamenco_p2p.config import ALL_INTERFACES
 from flamenco_p2p.farm.cluster import NearbyNetwork
+from flamenco_p2p.farm.ids import NodeId, format_id
 from flamenco_p2p.rules.cluster.network_interfaces import private_network_of
 from flamenco_p2p.rules.cluster.network_links import DIRECT_LINK, Link
 from flamenco_p2p.rules.cluster.network_trust import Hosting, Situation, Verdict, row_for
@@ -140,6 +141,21 @@ class TrustedNetworks:
         # Two cards in one network share a network id, which is trusted if either card's link is.
         stays = (one for link, one in self._stays.items() if link.network_id == network_id)
         return network_id == DIRECT_LINK or any(one.verdict.is_open for one in stays)
+
+    def note_meeting(self, node: NodeId, host: str) -> None:
+        """Remember on which network this node has first met another one, at the address `host`."""
+        own_end = self.own_end_towards(host)
+        links = (one for one in self._stays if one.interface.address == own_end)
+        if (link := next((one for one in links if one.leads_to(host)), None)) is not None:
+            self._own.met_on.setdefault(format_id(node), link.network_id)
+
+    def forget_meeting(self, node: NodeId) -> None:
+        self._own.met_on.pop(format_id(node), None)
+
+    def has_joined_on_withdrawn(self, node: NodeId, network_id: str) -> bool:
+        return (
+            network_id in self._distrusted and self._own.met_on.get(format_id(node)) == network_id
+        )
 
     def undecided_network_of(self, host: str) -> NearbyNetwork | None:
         """Return the network that has the IP address `host`, if a person must decide on it."""

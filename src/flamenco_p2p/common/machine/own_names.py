@@ -58,7 +58,7 @@ DATA_FOLDER: Final = Names(
         r"(address|format|program|reserve|token|node\.json(\.old)?|peers\.json|flamenco-p2p\.toml"
         r"|shared-folders\.json|addons-to-copy\.json|data-was-lost\.txt|write-failed"
         r"|start-options\.json|temporary|admitted\.json|provider-call"
-        r"|level-wait\.json|(?:first|former)-networks\.json|removed-by"
+        r"|level-wait\.json|(?:first|former)-networks\.json|first-meetings\.json|removed-by"
         rf"|built-anew-for|left-the-farm|left-farms|differs-from-the-farm){_PART}"
         rf"|{_DATABASE}(\.new)?{_SIDE}",
     ),

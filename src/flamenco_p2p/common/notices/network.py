@@ -28,7 +28,7 @@ PUBLIC_SUBNET: Final = (
 TRUST_QUESTION: Final = row(
     "trust-question",
     "Render together with {short}?",
-    "{machine} could render with this one. Is this your own network ({adapter})? If you trust it, "
+    "This program also runs on {machine}. Is this your own network ({adapter})? If you trust it, "
     "everybody on it can run programs on your machines.",
     "At home or in your studio, run `flamenco-p2p home {word}`. Elsewhere, run `flamenco-p2p home "
     "{word} --undo`.",

@@ -27,7 +27,7 @@ export const trustNetwork = {
 export const distrustNetwork = {
   name: 'Stop trusting',
   fits: Boolean,
-  act: (fingerprints) => changeTrust('distrust', fingerprints, 'The farm is closed to strangers there. Machines that have joined stay in it.'),
+  act: (fingerprints) => changeTrust('distrust', fingerprints, 'The farm is closed to strangers there.'),
 };
 
 /** The question has the warning already. @type {import('./action-button.js').Action<string>} */
@@ -57,7 +57,8 @@ class NetworkObstacle extends Component {
   draw() {
     const { obstacle, trust_question: question } = farm.cluster ?? {};
     if (question) {
-      return html`<p data-calm><span role="status"><strong>${question.line}</strong> ${question.details}</span> ${actionButton(answerYes, question.fingerprints)} ${actionButton(answerNo, question.fingerprints)}</p>`;
+      return html`<p data-calm><span role="status"><strong>${question.line}</strong> ${question.details}</span></p>
+        <p data-calm>${actionButton(answerYes, question.fingerprints)} ${actionButton(answerNo, question.fingerprints)}</p>`;
     }
     if (obstacle?.action === 'trust') return this.#protection(obstacle);
     this.#showsTrust = false;

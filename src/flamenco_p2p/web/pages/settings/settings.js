@@ -213,14 +213,25 @@ class FarmNetworks extends Component {
     if (farm.cluster?.locked) return null;
     const { data } = polledGet('/api/p2p/v1/node/networks');
     const networks = [...(data?.networks ?? []), ...(data?.vpns ?? []).map((/** @type {any} */ one) => ({ ...one, interface: `${one.interface}, a VPN` }))];
+    const joined = [...new Map(networks.flatMap((one) => one.joined ?? []).map((one) => [one.id, one])).values()];
     return html`${strangers.length ? html`<h2>Other farms nearby</h2><ul class="rows">${repeat(strangers, ({ farm }) => farm, (one) => html`<li>
         <span><strong>${one.name}</strong> <span class="dim">on ${one.node_name}</span></span>
         ${actionButton(acceptFarm, [one])}</li>`)}</ul>` : ''}
       ${networks.length ? html`<h2>Trusted networks</h2><p class="dim">There, everybody can use the farm, and new machines join. Elsewhere it is closed to strangers.</p>
         <ul class="rows">${repeat(networks, (/** @type {any} */ one) => one.fingerprint, (/** @type {any} */ one) => html`<li><span>${one.network} <span class="dim">${one.interface}${one.is_public ? ', public addresses' : ''}</span></span>
-          ${one.is_trusted ? html`<span class="dim">trusted</span> ${actionButton(distrustNetwork, [one.fingerprint])}` : actionButton(trustNetwork, [one.fingerprint])}</li>`)}</ul>` : ''}`;
+          ${one.is_trusted ? html`<span class="dim">trusted</span> ${actionButton(distrustNetwork, [one.fingerprint])}` : actionButton(trustNetwork, [one.fingerprint])}</li>`)}</ul>` : ''}
+      ${joined.length ? html`<h2>Machines from a network that you no longer trust</h2><p class="dim">They can still see the jobs, and run programs on your machines. Remove those that are not yours.</p>
+        <ul class="rows">${repeat(joined, ({ id }) => id, (one) => html`<li><span>${one.name}</span> ${actionButton(removeMachine, [one])}</li>`)}</ul>` : ''}`;
   }
 }
+
+/** @type {import('../../elements/action-button.js').Action<{id: string, name: string}>} */
+const removeMachine = {
+  name: 'Remove',
+  fits: Boolean,
+  confirm: ([{ name }]) => `Results that only ${name} has are lost. Remove it?`,
+  act: (all) => runAction(all, ({ id }) => request('DELETE', `/api/p2p/v1/nodes/${id}?even_if_on=true`), () => `${all[0].name} is removed.`),
+};
 
 /** @type {import('../../elements/action-button.js').Action<any>} */
 const acceptFarm = { name: 'Accept', fits: Boolean, confirm: ([{ name }]) => `Merge ${name} with this farm permanently?`, act: ([stranger]) => accept(stranger) };
