@@ -57,5 +57,6 @@ def copy_without_secrets(snapshot: Path, target: Path) -> None:
     shutil.copyfile(snapshot, target)
     with closing(sqlite3.connect(target, isolation_level=None)) as db:
         db.execute("PRAGMA journal_mode = OFF")
-        db.executemany(FARM["delete_settings"], [(prefix,) for prefix in SECRET_PREFIXES])
+        secret = [(key,) for key, _ in db.execute(FARM["settings"]) if not _is_harmless(key)]
+        db.executemany(FARM["delete_setting"], secret)
         db.execute("VACUUM")  # Free pages still hold deleted and former values.

@@ -38,7 +38,8 @@ class OwnTrust:
         if self.network_ids is None and await asyncio.to_thread(path.exists):
             self.network_ids = frozenset()
         path = self._folder / FIRST_MEETINGS_FILE
-        self.met_on = await asyncio.to_thread(read_json, path, dict[str, str], warns=True) or {}
+        met_on = await asyncio.to_thread(read_json, path, dict[str, str], warns=True)
+        self.met_on = met_on or {}
         self._saved = self._by_file()
 
     def add(self, network_ids: Iterable[str]) -> None:

@@ -16,8 +16,8 @@ DELETE FROM requests WHERE hlc < ?
 DELETE FROM settings WHERE key = ?
 -- name: settings
 SELECT key, value FROM settings ORDER BY key
--- name: delete_settings
-DELETE FROM settings WHERE instr(key, ?) = 1
+-- name: delete_setting
+DELETE FROM settings WHERE key = ?
 -- name: forget_temporary
 -- Old tombstones of temporary workers. If a merge brings one back, the manager removes it again.
 DELETE FROM workers WHERE deleted_ms < ? AND is_temporary
