@@ -84,32 +84,38 @@ def prepare() -> None:
 def _install_pythons() -> None:
     program = ("--requirement", str(ROOT / "pyproject.toml"), "--extra=embedded", "--extra=test")
     _install_python(TOOLS / "python", windows.SERIES, *program, "pip")
-    keep_wake_ups(TOOLS / "python")
     _link_random_bytes(TOOLS / "python")
     blender_fetch.fetch(_BLENDER, _BLENDER_PLACE.parent, lambda _: None)
     shutil.copy(TOOLS / "python/ucrtbase.dll", _BLENDER_PLACE)  # Windows has it, too
+    adapt_to_wine(_BLENDER_PLACE)
     _avoid_placeholders(_BLENDER_PLACE / "Lib/site-packages/bpy/__init__.pyd")
 
 
 def _install_python(folder: Path, series: str, *packages: str) -> None:
     conda_forge.install_windows_python(series, folder)
     (folder / "DLLs/_wmi.pyd").unlink()  # Wine 8 lacks a function for it; downloads leave it out
+    adapt_to_wine(folder)
     tools.run(
         "uv", "pip", "install", "--quiet", "--target", str(folder / "Lib/site-packages"),
         "--python-platform", windows.PLATFORM, "--python-version", series, *packages,
     )  # fmt: skip
 
 
-def keep_wake_ups(python: Path) -> None:
-    """Let this Python try again when it cannot send the byte that wakes an event loop.
+def adapt_to_wine(python: Path) -> None:
+    """Let a Python do without `CopyFile2`, which Wine 8 lacks, and keep its event loops awake.
 
-    Wine 8 may call an empty socket full when two threads send at once. asyncio then drops the byte,
-    and the loop sleeps until its next timer, which it may not have.
+    Wine 8 may call an empty socket full when two threads send at once. asyncio then drops the byte
+    that wakes the loop, which sleeps until its next timer, if it has one.
     """
-    file = python / "Lib/asyncio/proactor_events.py"
-    before, after = file.read_bytes().split(rb"csock.send(b'\0')")
+    _patch(python / "Lib/shutil.py", b'hasattr(_winapi, "CopyFile2")', b"False")
+    _patch(python / "Lib/asyncio/proactor_events.py", rb"csock.send(b'\0')", b"_wake(csock)", _WAKE)
+
+
+def _patch(file: Path, old: bytes, new: bytes, added: bytes = b"") -> None:
+    content = file.read_bytes()
+    assert old in content, file
     file.unlink()  # it may be a link into a cache
-    file.write_bytes(before + b"_wake(csock)" + after + _WAKE)
+    file.write_bytes(content.replace(old, new) + added)
 
 
 def _link_random_bytes(folder: Path) -> None:
@@ -124,9 +130,7 @@ def _avoid_placeholders(blender: Path) -> None:
 
     Wine 8 has only a part of that function, so Blender could read no pictures.
     """
-    program = blender.read_bytes()
-    blender.unlink()  # it may be a link into uv's cache
-    blender.write_bytes(program.replace(b"MapViewOfFile3\0", b"MapViewOfFile_\0"))
+    _patch(blender, b"MapViewOfFile3\0", b"MapViewOfFile_\0")
 
 
 def _install_windows() -> None:

@@ -13,7 +13,7 @@ from tests.integration.network.lab.namespaces import in_the_machines_network
 from tests.integration.windows.farms.machines import HOME, run
 from tests.integration.windows.wine import (
     LIMIT_S,
-    keep_wake_ups,
+    adapt_to_wine,
 )
 from tests.trials.software.installations import install
 
@@ -39,7 +39,7 @@ def _build(wheel: Path) -> list[Path]:
 
     def fetch_for_wine(folder: Path, **options: bool) -> bool:
         is_portable = fetch(folder, **options)
-        keep_wake_ups(folder)
+        adapt_to_wine(folder)
         return is_portable
 
     with pytest.MonkeyPatch.context() as patch, in_the_machines_network():
