@@ -12,6 +12,7 @@ import pytest
 from flamenco_p2p.node import RunningNode
 from tests.integration.farm.nodes import node
 from tests.integration.farm.studio import NO_VIDEO, before_each_frame, run_command, save_scene
+from tests.support.embedded import EMBEDDED_PYTHON
 
 pytestmark = [pytest.mark.blender, pytest.mark.usefixtures("forked_blender", "forked_bpy")]
 
@@ -67,7 +68,7 @@ async def who_rendered(node: RunningNode, job: str) -> set[tuple[str, str]]:
     for task in (await ask(node, f"/api/v3/jobs/{job}/tasks"))["tasks"]:
         if task["task_type"] == "blender":
             log = await ask(node, (await ask(node, f"/api/v3/tasks/{task['id']}/log"))["url"])
-            kind = "embedded" if "embedded_blender.py" in log else "installed"
+            kind = "embedded" if EMBEDDED_PYTHON in log else "installed"
             found.add((task["worker"]["name"], kind))
     return found
 

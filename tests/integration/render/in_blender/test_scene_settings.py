@@ -39,20 +39,19 @@ async def test_every_format_and_folder_name_works(
 async def test_the_texture_cache_lies_beside_the_copied_files_and_stays_valid(
     forked_embedded: BlenderProgram, small_scene: Path, tmp_path: Path
 ) -> None:
-    """The preference of Blender 5.2 is a stand-in, which prints its new value."""
     image, cached = tmp_path / "files/maps/a.1.png", tmp_path / "files-tx/a.1.png.0-926BDA85.tx"
     for path in (image, cached):
         path.parent.mkdir(parents=True)
         path.touch()
     os.utime(image, (1000, 1000))
-    (tmp_path / "newer.py").write_text(
-        "import bpy; bpy.types.PreferencesFilePaths.texture_cache_directory = "
-        "property(lambda _: '', lambda _, folder: print('cache:', folder, flush=True))"
+    (tmp_path / "tells.py").write_text(
+        "import bpy; bpy.app.handlers.render_pre.append(bpy.app.handlers.persistent(lambda *_: "
+        "print('cache:', bpy.context.preferences.filepaths.texture_cache_directory, flush=True)))"
     )
     folders = TaskFolders(checkout=f"{tmp_path}/files", outputs=f"{tmp_path}/out")
     context = RecordingContext(programs=Programs((forked_embedded,)), folders=folders)
     values = {
-        "exe": "blender", "exeArgs": f"-b -y -P {tmp_path}/newer.py", "blendfile": str(small_scene),
+        "exe": "blender", "exeArgs": f"-b -y -P {tmp_path}/tells.py", "blendfile": str(small_scene),
         "args": ["-o", f"{tmp_path}/out/#", "-F", "PNG", "-f", "1"],
     }  # fmt: skip
     await run_command("blender-render", values, context)

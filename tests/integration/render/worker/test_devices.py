@@ -10,7 +10,7 @@ from tests.unit.worker.blender.test_devices import asked
     ("blender", "missing"),
     [
         ("installed_blender", ("OPENIMAGEDENOISE", "ALEMBIC", "USD", "AVIF")),
-        ("embedded_blender", ("AVIF", "AVI_JPEG", "AVI_RAW")),
+        ("embedded_blender", ("AVI_JPEG", "AVI_RAW")),
     ],
 )
 @pytest.mark.linux  # only its drivers draw without a card
