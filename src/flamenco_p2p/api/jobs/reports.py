@@ -179,4 +179,6 @@ def _cause(worker: WorkerEligibility, machine: MachineSoftware | None) -> str:
     if worker.code not in _LACKS_PROGRAM:
         return machine.why_no_worker if worker.code is WorkerCode.OFFLINE else ""
     own = machine.why_no_tasks if worker.code is WorkerCode.TYPE else ""
-    return machine.why_no_worker or " ".join(machine.notes) or own
+    if machine.blender_offer:
+        own += f" To get {machine.blender_offer} there, press “Fetch Blender” on the farm's page."
+    return machine.why_no_worker or " ".join(machine.notes) or own.strip()

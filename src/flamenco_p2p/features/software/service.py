@@ -91,6 +91,4 @@ class SoftwareService:
             if self._context.settings.now.copy_programs
             else "the setting “Copy Blender and FFmpeg” (`copy_programs`) is off"
         )
-        offer = " Or press “Fetch Blender” on the farm's page." if found.fetchable else ""
-        lack = f"{config.name} has no working Blender; {copying}.{offer}"
-        return " ".join((lack, *found.missing))
+        return " ".join((f"{config.name} has no working Blender; {copying}.", *found.missing))
