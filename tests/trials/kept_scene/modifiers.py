@@ -22,7 +22,7 @@ _SETTINGS = {
     "DISPLACE": {"texture_coords": "GLOBAL", "strength": 0.3},
     "HOOK": {"strength": 0.3},
     "MASK": {"threshold": 0.3},
-    "MESH_DEFORM": {"precision": 4},
+    "MESH_DEFORM": {"precision": 3},
     "SCREW": {"render_steps": 2, "angle": 0.3},
     "SUBSURF": {"render_levels": 1},
     "VERTEX_WEIGHT_EDIT": {"mask_tex_mapping": "GLOBAL", "falloff_type": "STEP"},
@@ -79,8 +79,9 @@ def _add_modifier(body, kind, helpers):
         return
     _set_up(modifier, helpers)
     if kind in _PREPARING:
-        with bpy.context.temp_override(object=body):
-            getattr(bpy.ops.object, _PREPARING[kind])(modifier=modifier.name)
+        bpy.context.view_layer.objects.active = body
+        bpy.context.scene.frame_set(1)
+        getattr(bpy.ops.object, _PREPARING[kind])(modifier=modifier.name)
 
 
 def _set_up(modifier, helpers):
