@@ -15,8 +15,12 @@ def wait_for_report(url: str) -> Any:
     reports = []
 
     def has_report() -> bool:
-        with suppress(OSError), urllib.request.urlopen(url, timeout=ANSWER_S) as answer:  # noqa: S310
-            reports.append(json.load(answer))
+        with suppress(OSError):
+            try:
+                with urllib.request.urlopen(url, timeout=ANSWER_S) as answer:  # noqa: S310
+                    reports.append(json.load(answer))
+            except urllib.request.HTTPError as error:  # the removal is not done yet
+                error.close()
         return bool(reports)
 
     eventually(has_report, LIMIT_S)
