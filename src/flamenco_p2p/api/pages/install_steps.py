@@ -185,7 +185,7 @@ def _other_ways(key: str, system: _System, offer: Offer) -> str:
     if offer.wheel is not None:
         wheel_url = f"{offer.url}{DOWNLOADS_PATH}/{offer.wheel}"
         html += (
-            f"<p>{'Or, with' if html else 'With'} Python 3.11 or newer, paste this line into "
+            f"<p>{'Or, with' if html else 'With'} Python 3.14 or newer, paste this line into "
             f'{system.terminal}. It takes <a href="{escape(wheel_url)}" download>the program</a> '
             f"from this farm, and its libraries from the Internet. {system.hint}</p>"
         )
