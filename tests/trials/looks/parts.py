@@ -51,6 +51,8 @@ def _compositor(shot):
         scene.use_nodes = True
         return scene.node_tree, scene.node_tree.nodes["Composite"].inputs[0]
     if "Look" not in bpy.data.node_groups:
+        if bpy.app.build_platform == b"Windows":  # Wine has no OpenGL, not even in software
+            scene.render.compositor_device = "CPU"
         tree = bpy.data.node_groups.new("Look", "CompositorNodeTree")
         tree.interface.new_socket("Image", in_out="OUTPUT", socket_type="NodeSocketColor")
         source, end = map(tree.nodes.new, ("CompositorNodeRLayers", "NodeGroupOutput"))

@@ -58,6 +58,8 @@ def file_outputs(*formats: str) -> str:
     return f"""
 is_new = bpy.app.version >= (5, 0)
 if is_new:
+    if bpy.app.build_platform == b"Windows":  # Wine has no OpenGL, not even in software
+        scene.render.compositor_device = "CPU"
     tree = bpy.data.node_groups.new("", "CompositorNodeTree")
     if hasattr(scene, "compositor_effects"):
         scene.compositor_effects.new("Passes").node_group = tree
