@@ -52,6 +52,7 @@ def whole_history(folder: Path, rng: Random) -> Branch:
     """Return a farm that has had all kinds of decisions."""
     empty = FarmOnPaper(folder / "empty.db", OLDER_LEVEL)
     farm, other = Branch(empty, 1), Branch(empty, 2)
+    empty.branches.clear()  # they outlive it
     empty.close()
     apply_moves(farm, rng, MOVES // 4)
     farm.decide(d.RaiseLevel(level=LAST_WRITE_WINS))
