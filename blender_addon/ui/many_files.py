@@ -76,7 +76,7 @@ class FLAMENCO_P2P_OT_submit_files(bpy.types.Operator):
             "scene_output": self.output == "SCENE",
             "blender_path": artists_blender(bpy.app.binary_path),
             "copied_addons": getattr(preferences(), "copied_addons", "").split(),
-            "profile": {"colours": current_profile()["colours"]},
+            "profile": current_profile() | {"addons": []},
         }
 
         def submit(reporter):

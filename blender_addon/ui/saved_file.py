@@ -9,7 +9,7 @@ import bpy
 from bpy.props import StringProperty
 
 from flamenco_p2p.common.jobs.scene_warnings import GPU_DENOISING_KIND, is_solved
-from flamenco_p2p.common.machine.blender_variables import chosen_colours
+from flamenco_p2p.common.machine.blender_variables import chosen_colours, colour_context
 from flamenco_p2p.common.units import size_text
 from flamenco_p2p.in_blender.submission.used_addons import used_addons
 
@@ -198,9 +198,11 @@ def current_profile():
     addons = [one | {"copy": one["module"] in allowed} for one in used_addons()]
     # Since 5.3, Blender also sets `OCIO` for a project's colour configuration. The node reads a
     # project's files itself, so that value is left out.
-    source = getattr(getattr(bpy.data, "colorspace", None), "ocio_config_source", "OCIO")
+    settings = getattr(bpy.data, "colorspace", None)
+    source = getattr(settings, "ocio_config_source", "OCIO")
     colours = chosen_colours(os.environ, bpy.app.version[:2]) if source.endswith("OCIO") else ""
-    return {"colours": colours, "addons": addons}
+    context = colour_context(colours or getattr(settings, "ocio_config_path", ""), os.environ)
+    return {"colours": colours, "colour_context": context, "addons": addons}
 
 
 def whole_folders():

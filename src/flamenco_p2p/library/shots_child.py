@@ -130,7 +130,7 @@ def main() -> None:
     if (profile := order.wanted.profile) is not None:  # the artist's colours, not the node's
         for name in COLOUR_VARIABLES:
             os.environ.pop(name, None)
-        os.environ.update(colour_variables(profile.colours))
+        os.environ.update(profile.colour_context, **colour_variables(profile.colours))
     # On Windows, a pending read of stdin would block imports and the start of programs.
     pipe = os.dup(0)
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)

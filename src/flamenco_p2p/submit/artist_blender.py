@@ -12,12 +12,14 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
+from msgspec import structs
 
 from flamenco_p2p.common.errors import Refused
-from flamenco_p2p.common.machine.blender_variables import chosen_colours
+from flamenco_p2p.common.machine.blender_variables import chosen_colours, colour_context
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.in_blender import calls
 from flamenco_p2p.in_blender.loader import call_arguments
+from flamenco_p2p.submit.blend.paths import project_colours, project_of
 from flamenco_p2p.submit.job_settings import running_blender
 from flamenco_p2p.system.process_activity import idle_timeout
 from flamenco_p2p.wire.submissions import BlenderProfile, UsedAddon
@@ -39,16 +41,19 @@ async def find_profile(
 
     `blender` is the command that starts Blender. If Blender fails, no add-ons are reported.
     """
-    colours = await asyncio.to_thread(artists_colours, saved_by)
+    profile = await asyncio.to_thread(artists_colours, blendfile, saved_by)
     if not blender or not await asyncio.to_thread(_may_have_addons, Path(blender[0])):
-        return BlenderProfile(colours=colours)
-    return BlenderProfile(colours=colours, addons=await _ask(blender, blendfile))
+        return profile
+    return structs.replace(profile, addons=await _ask(blender, blendfile))
 
 
-def artists_colours(series: tuple[int, ...]) -> str:
-    """Return the colour configuration that a job from this process gets, or "". Blocks."""
+def artists_colours(blendfile: str | Path, series: tuple[int, ...]) -> BlenderProfile:
+    """Return the colour configuration that a job from this process gets. Blocks."""
     colours = chosen_colours(os.environ, series)
-    return str(Path(colours).absolute()) if colours and "://" not in colours else colours
+    if colours and "://" not in colours:
+        colours = str(Path(colours).absolute())
+    used = colours or project_colours(project_of(str(blendfile))) or ""
+    return BlenderProfile(colours=colours, colour_context=colour_context(used, os.environ))
 
 
 def _may_have_addons(program: Path) -> bool:

@@ -43,7 +43,7 @@ def other_surroundings(old: JobSource, new: JobSource) -> list[str]:
         return {
             "the job type": job.get("type_etag"),
             "the choice of devices": job.get("device", {}).get("cpu_allowed"),
-            "the colour configuration": wanted.profile.colours,
+            "the colour configuration": (wanted.profile.colours, wanted.profile.colour_context),
             "the add-ons": _addons(wanted.profile),
             "the copied folders": sorted(wanted.whole_folders),
         }

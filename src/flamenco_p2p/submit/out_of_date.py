@@ -161,8 +161,10 @@ class Comparison:
     async def _since(self, source: JobSource) -> list[str]:
         """Return what a new job from this process would have otherwise than an earlier job."""
         causes = [*await self.of_job(source), *await self.other_tools(source)]
-        colours = await asyncio.to_thread(artists_colours, source.saved_by)
-        if path_key(colours) != path_key(source.wanted.profile.colours):
+        old = source.wanted.profile
+        new = await asyncio.to_thread(artists_colours, source.wanted.blendfile, source.saved_by)
+        is_other = path_key(new.colours) != path_key(old.colours)
+        if is_other or new.colour_context != old.colour_context:
             causes.append("the colour configuration changed")
         return causes
 

@@ -76,8 +76,9 @@ def colour_sources(profile: wire.BlenderProfile) -> list[NeededFile]:
         return []
     path = Path(profile.colours)
     try:
-        tables = () if path.suffix.lower() == _ARCHIVE else read_colour_config(path).files.values()
-        return [NeededFile.of(one, "") for one in (path, *tables)]
+        is_archive = path.suffix.lower() == _ARCHIVE
+        tables = {} if is_archive else read_colour_config(path, profile.colour_context).files
+        return [NeededFile.of(one, "") for one in (path, *tables.values())]
     except OSError:
         return []
 
@@ -91,7 +92,7 @@ def profile_files(profile: wire.BlenderProfile, folder: Path) -> ProfileFiles:
     addons = [addon for addon in profile.addons if addon.copy]
     for addon in addons:
         _add_addon(found, addon)
-    colours = _add_colours(found, profile.colours, folder)
+    colours = _add_colours(found, profile, folder)
     if addons or colours:
         described = wire.BlenderProfile(
             colours=colours, addons=tuple(structs.replace(addon, path="") for addon in addons)
@@ -126,8 +127,9 @@ def _files_in(folder: Path) -> Iterator[Path]:
         yield from (Path(parent, name) for name in sorted(set(names) - _LEFT_OUT))
 
 
-def _add_colours(found: ProfileFiles, config: str, folder: Path) -> str:
+def _add_colours(found: ProfileFiles, profile: wire.BlenderProfile, folder: Path) -> str:
     """Add a colour configuration; return its path in the profile."""
+    config = profile.colours
     if not config or config.startswith(_BUILT_IN):
         return config
     path, place = Path(config), wire.COLOURS
@@ -136,7 +138,7 @@ def _add_colours(found: ProfileFiles, config: str, folder: Path) -> str:
             place = str(Path(wire.COLOURS).with_suffix(_ARCHIVE).as_posix())
             _add(found, {place: path})
             return place
-        copy = read_colour_config(path)
+        copy = read_colour_config(path, profile.colour_context)
         edited = folder / "config.ocio"
         edited.write_bytes(copy.text)
         beside = wire.COLOURS.rpartition("/")[0]

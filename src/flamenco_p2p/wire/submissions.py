@@ -41,10 +41,12 @@ class BlenderProfile(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """What the job's Blender gets from the artist's one.
 
     `colours`: the OCIO configuration: a path on the artist's machine or in the job's files, or the
-    name of one that is built into Blender; "" for Blender's usual one.
+    name of one that is built into Blender; "" for Blender's usual one. `colour_context`: the names
+    and values of the artist's environment variables that the configuration mentions.
     """
 
     colours: str = ""
+    colour_context: tuple[tuple[str, str], ...] = ()
     addons: tuple[UsedAddon, ...] = ()
 
 

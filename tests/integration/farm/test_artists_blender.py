@@ -156,7 +156,7 @@ def looks_as(one: Path, other: Path) -> bool:
     [
         pytest.param(USES_ADDON, {}, id="geometry of an add-on"),
         pytest.param(HAS_SCRIPT, {}, id="a registered script"),
-        pytest.param("", {"OCIO": "colours/config.ocio"}, id="an own colour configuration"),
+        pytest.param("", {"OCIO": "colours/config.ocio", "LOOK": "my"}, id="own colours"),
     ],
 )
 def test_frames_are_those_of_the_artists_blender(
@@ -165,7 +165,7 @@ def test_frames_are_those_of_the_artists_blender(
     files = {
         f"home/.config/blender/{series}/scripts/addons/shape_maker/__init__.py": ADDON,
         f"home/.config/blender/{series}/scripts/addons/shape_maker/shapes.py": SHAPES,
-        "colours/config.ocio": COLOURS,
+        "colours/config.ocio": COLOURS.replace("my curve", "${LOOK} curve"),
         "colours/tables/my curve.spi1d": CURVE,
         "make.py": SCENE.format(uses),
     }

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.common.machine.blender_variables import colour_context
 from flamenco_p2p.submit.blend.colour_config import read_colour_config
 
 pytestmark = pytest.mark.on_windows
@@ -51,3 +52,26 @@ def test_tables_are_found_and_lie_beside_the_copy(
     assert {place: path.read_text() for place, path in copy.files.items()} == {
         "tables/0.spi1d": "curve one.spi1d", "tables/1.cube": "größe.cube",
     }  # fmt: skip
+
+
+@pytest.mark.parametrize("name", ["${SHOT}_grade.cube", "$SHOT_grade.cube", "'%SHOT%_grade.cube'"])
+@pytest.mark.parametrize(
+    ("declared", "environ", "shot"),
+    [
+        ("", {"SHOT": "020"}, "020"),
+        ("environment: {SHOT: 010}", {"SHOT": "020"}, "020"),
+        ("environment:\n  SHOT: 0$NUMBER\n\n  NUMBER: 10", {}, "010"),
+    ],
+)
+def test_variables_get_the_artists_values_or_their_defaults(
+    tmp_path: Path, name: str, declared: str, environ: dict[str, str], shot: str
+) -> None:
+    (tmp_path / shot).mkdir()
+    (table := tmp_path / f"{shot}/{shot}_grade.cube").touch()
+    uses = f"a: !<FileTransform> {{src: {name}, cccid: $SHOT}}"
+    (config := tmp_path / "config.ocio").write_text(f"{declared}\nsearch_path: $SHOT\n{uses}")
+    context = colour_context(str(config), environ | {"SECRET": "private"})
+    assert dict(context) == environ
+    copy = read_colour_config(config, context)
+    assert copy.files == {"tables/0.cube": table}
+    assert f'{{src: 0.cube, cccid: "{shot}"}}' in copy.text.decode()

@@ -35,6 +35,17 @@ def chosen_colours(environ: Mapping[str, str], series: tuple[int, ...]) -> str:
     return "" if os.path.isdir(folder / "scripts/modules/bpy") and not is_other else named  # noqa: PTH112 -- this raises no errors
 
 
+def colour_context(config: str, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+    """Return the variables that a colour configuration mentions, with their values."""
+    try:
+        words = re.findall(r"[$%]\{?(\w+)", Path(config).read_text("utf-8", "replace"))
+    except (OSError, ValueError):
+        return ()
+    # A name need not end with its word: `$SHOT_grade.cube` may mean the variable `SHOT`.
+    names = {word[: end + 1] for word in words for end in range(len(word))}
+    return tuple((name, environ[name]) for name in sorted(names) if name in environ)
+
+
 def colour_variables(config: str) -> dict[str, str]:
     """Return the variables that give Blender a colour configuration; none for its usual one."""
     return dict.fromkeys(COLOUR_VARIABLES, config) if config else {}

@@ -79,8 +79,6 @@ SHADOWS_MISSING = row("shadows-missing", "Shadows may be missing",
     "Render Properties > Performance > Memory, and render again.", section=_REPORTS)
 NO_DEVICE_TYPE = row("no-device-type", "Blender lacks the job type's device",
     "The job type asks for {what}, which this Blender does not have.")
-COLOURS = row("colours", "Colours may differ",
-    "Colours may differ, as Blender cannot use their configuration: {why}", section=_REPORTS)
 
 ABSOLUTE_READ = row("absolute-read", "A script reads an absolute path",
     "A script reads “{path}” by its absolute path, where other machines may have another file. "

@@ -90,9 +90,6 @@ OUTSIDE_FOR_SCRIPT = _informs("outside", "outside-for-script", "Files are outsid
 NOT_SHARED = _lasts("unshared", "not-shared", "Other machines may not see some files",
     "{files} in “{path}”, which other machines may not see.",
     "Move them to a shared folder, or have the job's files copied to the machines.")
-FIXED_PATH = _lasts("fixed", "fixed-path", "Other machines lack a path",
-    "The {used_by} refers to “{path}”, a path that other machines do not have.",
-    "Save it with relative paths, or submit from a shared folder (--way shared).")
 ABSOLUTE_PATHS = _lasts("fixed", "absolute-paths", "A file has absolute paths",
     "“{path}” has absolute paths, so machines of other systems miss these files.",
     "Use File > External Data > Make Paths Relative, or have the job's files copied (--way peer).")
@@ -104,10 +101,6 @@ TOO_MANY = _blocks("large", "too-many", "A folder has too many files",
     "A setting of the job names the folder “{path}”, which has more than {most:,} files.",
     "Choose a folder with only the files that the job needs.")
 NO_ROOM = _blocks("room", "no-room", "There is no room for the files", "{why}", "{remedy}")
-TEXTURE_CACHE = _lasts("cache", "texture-cache", "The texture cache is not copied",
-    "The texture cache “{path}” is not copied. Without it, the scene needs more memory, and "
-    "textures may look a little different.",
-    "Turn on Render Properties > Performance > Texture Cache > Auto Generate.")
 ADDON = _lasts("addon", "addon", "Other machines may lack an add-on", _ADDON,
     "Submit the job with its add-ons, or install it on the machines.")
 ADDON_TO_INSTALL = _lasts("addon", "addon-to-install", "Other machines may lack an add-on", _ADDON,

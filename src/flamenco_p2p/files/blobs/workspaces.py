@@ -14,7 +14,7 @@ import os
 import re
 import stat
 import subprocess
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from functools import cached_property
 from itertools import takewhile
@@ -24,6 +24,7 @@ from threading import Lock
 from typing import Final, NamedTuple
 
 from flamenco_p2p.common.errors import TemporarilyUnavailable
+from flamenco_p2p.common.formats.texture_cache import image_of
 from flamenco_p2p.common.formats.windows_names import without_stand_ins
 from flamenco_p2p.common.machine.own_folders import (
     delete_tree,
@@ -154,9 +155,16 @@ class Workspaces:
         folder = f"{self._inputs}/{name}"
         make_folder(Path(folder))
         os.mkdir(f"{folder}/files")
-        files = self._places(self._blobs.path(manifest))
+        root, listed = f"{folder}/files", self._blobs.path(manifest)
         try:
-            self._linker.place_files(self._prepare_places(f"{folder}/files", files))
+            paths = (f"{root}/{local}" for local, _ in self._places(listed))
+            images = {path: image for path in paths if (image := image_of(path))}
+            # Cycles compares the times of these files, and that of a blob changes with each use.
+            copied = {*images, *images.values()}
+            self._linker.place_files(self._prepare_places(root, self._places(listed)), copied)
+            for cached, image in images.items():
+                with suppress(FileNotFoundError):
+                    os.utime(cached, ns=(os.stat(image).st_mtime_ns,) * 2)
         except BaseException:
             _delete(folder)  # An incomplete folder would only waste space.
             raise
@@ -303,15 +311,15 @@ class BlobLinker:
             set_integrity_mark(file.name)
             return has_integrity_mark(os.stat(file.name))
 
-    def place_files(self, files: Iterable[tuple[str, str]]) -> None:
+    def place_files(self, files: Iterable[tuple[str, str]], copied: Container[str] = ()) -> None:
         """Put blobs at paths that do not exist yet. Raises `StorageFull`, `OSError`.
 
         `files` are pairs of a blob's path and the new path. Copies come last, and none is made
-        unless there is room for all.
+        unless there is room for all. The paths in `copied` never become hard links.
         """
         to_copy, clones = [], True
         for blob, path in files:
-            if needs_write_access(path):
+            if path in copied or needs_write_access(path):
                 to_copy.append((blob, path))
                 continue
             # Once a clone has failed, all others would, too.

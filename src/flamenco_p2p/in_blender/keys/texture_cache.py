@@ -9,7 +9,7 @@ from typing import Any
 
 import bpy
 
-_USUAL_FOLDER = "blender_tx"
+from ...common.formats.texture_cache import CACHE_FOLDER
 
 
 def only_reads_cache(render: Any) -> bool:
@@ -21,9 +21,9 @@ def only_reads_cache(render: Any) -> bool:
 
 def cached_files(image: Path) -> list[str]:
     """Return the names of the cached files that Cycles accepts: those with their image's time."""
-    chosen = bpy.context.preferences.filepaths.texture_cache_directory or _USUAL_FOLDER
+    chosen = bpy.context.preferences.filepaths.texture_cache_directory or CACHE_FOLDER
     names = set()
-    for folder in {image.parent / chosen, image.parent / _USUAL_FOLDER}:
+    for folder in {image.parent / chosen, image.parent / CACHE_FOLDER}:
         if folder.is_dir() and image.is_file():
             found = _files_by_image(folder, folder.stat().st_mtime_ns).get(image.name, ())
             names |= {path.name for path in found if _saved_s(path) == _saved_s(image)}

@@ -5,6 +5,7 @@
 """
 
 import os
+import re
 import tempfile
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -17,6 +18,7 @@ from typing import Final, NamedTuple
 from blender_asset_tracer.blendfile.exceptions import BlendFileError, NoDNA1Block
 
 from flamenco_p2p.common.formats.path_templates import PathTemplates
+from flamenco_p2p.common.formats.texture_cache import CACHE_FOLDER, CACHED_ENDING, image_of
 from flamenco_p2p.common.notices import warnings
 from flamenco_p2p.common.text import join_names
 from flamenco_p2p.common.units import size_text
@@ -115,6 +117,7 @@ class DependencyTracer:
         self._without_content: dict[str, str] = {}
         self._linked_scene = b""
         self._reads_texture_cache = False
+        self._images: set[str] = set()
         self._warnings: set[tuple[str, bytes, SceneWarning]] = set()
 
     def run(self, overridden: Iterable[tuple[str, bool]] = (), shown: Sequence[str] = ()) -> None:
@@ -163,9 +166,27 @@ class DependencyTracer:
             for path, labels in sorted(self._not_in_library.items())
         )
         if self._reads_texture_cache:
-            folders = {f"{path.rpartition('/')[0]}/blender_tx" for path in self.files}
-            if folder := min(filter(os.path.isdir, folders), default=""):
-                self.problems.append(problems.problem(warnings.TEXTURE_CACHE, folder, "scene"))
+            self._add_texture_cache()
+
+    def _add_texture_cache(self) -> None:
+        """Add the cached files of all images, outdated ones too, so that changes are noticed."""
+        names: dict[str, list[str]] = defaultdict(list)
+        cached = cache(lambda folder: [*paths.files_below(f"{folder}/{CACHE_FOLDER}")])
+        for path in self.files:
+            folder, _, name = path.rpartition("/")
+            if path in self._images or cached(folder):
+                names[folder].append(re.escape(name))
+        for folder, some in names.items():
+            pattern = f"(?:{'|'.join(sorted(some))}){CACHED_ENDING}"
+            self.searches.add(Search.of("names", f"{folder}/{CACHE_FOLDER}", pattern))
+            for path in cached(folder):
+                image = image_of(path)
+                if image in self.files and self._add_file(path, self.used_by[image]):
+                    self.found_by_name += [(folder, image), (folder, path)]
+
+    def is_outdated_cache(self, path: str) -> bool:
+        image = self.files.get(image_of(path))
+        return image is not None and image.mtime_ns // 10**9 != self.files[path].mtime_ns // 10**9
 
     @property
     def libraries(self) -> list[str]:
@@ -283,6 +304,7 @@ class DependencyTracer:
                         self.awaited.check_frames(found, reference.target, same_frames)
                     files = self._resolve(blendfile, reference, data_block.label, shown=shown)
                     self._uses[data_block.kind == b"SO"].update(files, [reference.target])
+                    self._images.update(files if data_block.kind == b"IM" else ())
                 elif (
                     shown and (warning := (blendfile, data_block.name, found)) not in self._warnings
                 ):

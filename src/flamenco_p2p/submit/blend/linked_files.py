@@ -1,7 +1,6 @@
 """Find the paths within files other than .blend files: USD, OBJ, OSL and Python.
 
-Only text files can get other paths in their copies. A binary USD file has its paths in its token
-table, which is compressed.
+A binary USD file has its paths in its token table, which is compressed.
 """
 
 import mmap
@@ -12,6 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import IO, Final, NamedTuple
 
+from flamenco_p2p.submit.blend.scan_messages import ByteEdit
 from flamenco_p2p.submit.blend.script_paths import imported_files
 
 _ASSET: Final = re.compile(
@@ -33,7 +33,7 @@ class Link(NamedTuple):
     """The path of another file, as it is written within a file."""
 
     text: str
-    start: int = -1  # This is the path's offset in the file, or -1 if it cannot be rewritten.
+    start: int = -1  # This is the path's offset in the file, or -1 if it has none.
     size: int = 0
     sure: bool = False  # If this is false, the text only counts as a path if such a file exists.
 
@@ -78,14 +78,47 @@ def _usd(file: IO[bytes]) -> Iterator[Link]:
     if file.read(len(_CRATE)) != _CRATE:
         yield from _text(_ASSET, sure=True)(file)
         return
-    for token in _crate_tokens(file):
+    for token in _token_table(file).tokens:
         text = token.decode(errors="surrogateescape")
         if _WITH_EXTENSION.fullmatch(text):
             yield Link(text)
 
 
-def _crate_tokens(file: IO[bytes]) -> list[bytes]:
-    """Return the token table of a binary USD file, or nothing if it is damaged."""
+class _TokenTable(NamedTuple):
+    tokens: list[bytes]  # Each token is followed by a null byte, so the last entry is empty.
+    listed_at: int = 0  # Here, the file's table of contents gives the table's start and size.
+    is_compressed: bool = False
+
+
+def edits_for_tokens(path: str, new: Mapping[bytes, bytes]) -> Iterator[ByteEdit]:
+    """Yield the edits that replace tokens of a binary USD file. Raises `OSError`.
+
+    The new table is appended, because all other parts of the file must stay at their offsets.
+    """
+    with Path(path).open("rb") as file:
+        file.seek(len(_CRATE))
+        table = _token_table(file)
+        end = file.seek(0, os.SEEK_END)
+    text = b"\0".join(new.get(token, token) for token in table.tokens)
+    section = struct.pack("<QQ", text.count(b"\0"), len(text))
+    if table.is_compressed:
+        text = b"\0" + _literal_block(text)
+        section += struct.pack("<Q", len(text))
+    section += text
+    yield ByteEdit(table.listed_at, 16, struct.pack("<qq", end, len(section)))
+    yield ByteEdit(end, 0, section)
+
+
+def _literal_block(data: bytes) -> bytes:
+    """Return a block of LZ4 that has `data` as it is, after its length."""
+    if len(data) < 15:
+        return bytes([len(data) << 4]) + data
+    full, rest = divmod(len(data) - 15, 255)
+    return bytes([15 << 4, *[255] * full, rest]) + data
+
+
+def _token_table(file: IO[bytes]) -> _TokenTable:
+    """Read on after the mark of a binary USD file. A damaged file has no tokens."""
     try:
         version, contents_at = struct.unpack("<8sq", file.read(16))
         file.seek(contents_at)
@@ -93,13 +126,15 @@ def _crate_tokens(file: IO[bytes]) -> list[bytes]:
         for _ in range(min(count, 100)):
             name, start, size = struct.unpack("<16sqq", file.read(32))
             if name.rstrip(b"\0") == b"TOKENS":
+                listed_at = file.tell() - 16
                 file.seek(start)
                 data = file.read(size)
                 compressed = tuple(version[:3]) >= (0, 4, 0)
-                return (_decompress(data[24:]) if compressed else data[16:]).split(b"\0")
+                text = _decompress(data[24:]) if compressed else data[16:]
+                return _TokenTable(text.split(b"\0"), listed_at, compressed)
     except struct.error, IndexError, ValueError, OverflowError:
         pass
-    return []
+    return _TokenTable([])
 
 
 def _decompress(data: bytes) -> bytes:

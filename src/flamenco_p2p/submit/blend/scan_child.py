@@ -32,12 +32,13 @@ from flamenco_p2p.submit.blend.dependencies import (
     ResolvedReference,
     blend_error_text,
 )
+from flamenco_p2p.submit.blend.linked_files import edits_for_tokens
 from flamenco_p2p.submit.blend.paths import project_of, split_built_path
 from flamenco_p2p.submit.blend.scan_messages import ByteEdit
 from flamenco_p2p.wire.submissions import Problem
 
 MAX_PROBLEMS = 200
-TRANSFER_PROBLEMS = frozenset({"large", "deep", "built", "folder", "fixed", "cache"})
+TRANSFER_PROBLEMS = frozenset({"large", "deep", "built", "folder", "fixed"})
 
 _FOLDERS = (ReferenceKind.FOLDER, ReferenceKind.LISTED, ReferenceKind.BUILT)
 
@@ -56,7 +57,9 @@ def scan(request: messages.ScanRequest) -> Iterator[messages.ScanMessage]:
     rewriting = PathRewriting(tracer)
     place = rewriting.layout.file_path
     for path, file in tracer.files.items():
-        yield structs.replace(file, place=place(path), edits=rewriting.edits(path))
+        # Cached textures get their images' times in a checkout, so outdated ones must be hidden.
+        ending = ".old" if tracer.is_outdated_cache(path) else ""
+        yield structs.replace(file, place=place(path) + ending, edits=rewriting.edits(path))
     yield messages.CheckoutPlace(path=request.blendfile, place=place(tracer.blendfile))
     for raw, is_sure in request.overridden:
         if is_sure or _text(raw) in tracer.files:
@@ -170,16 +173,16 @@ class PathRewriting:
 
     def _edits_for_links(self, path: str) -> Iterator[ByteEdit]:
         """Yield the edits that make absolute paths relative, in a file such as a USD scene."""
+        tokens: dict[bytes, bytes] = {}
         for link, target in self._tracer.links.get(path, ()):
-            if link.start < 0:
-                name = path.rpartition("/")[2]
-                self._tracer.problems.append(
-                    problems.problem(warnings.FIXED_PATH, target, f"file “{name}”")
-                )
-                continue
             relative = blender_relative_path(*map(self.layout.file_path, (target, path)))[2:]
             relative = relative if relative.startswith(".") else f"./{relative}"
-            yield ByteEdit(link.start, link.size, relative.encode())
+            if link.start < 0:
+                tokens[link.text.encode(errors="surrogateescape")] = relative.encode()
+            else:
+                yield ByteEdit(link.start, link.size, relative.encode())
+        if tokens:
+            yield from edits_for_tokens(path, tokens)
 
     def _edits_for_names(self, reference: FileReference, folder: str) -> Iterator[ByteEdit]:
         for name, slot in reference.names:

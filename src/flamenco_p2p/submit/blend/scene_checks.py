@@ -87,8 +87,11 @@ def picture(scene: DataBlock) -> Picture | None:
 
 
 def only_reads_texture_cache(blend: Blend, scene: DataBlock) -> bool:
-    """Return whether Cycles uses the cached textures that exist, but generates none."""
-    if scene.is_linked or blend.version < _TEXTURE_CACHE_VERSION or _engine(blend, scene) != CYCLES:
+    """Return whether Cycles uses the cached textures that exist, but generates none.
+
+    The scene's engine does not count, as an override or a script may choose Cycles.
+    """
+    if scene.is_linked or blend.version < _TEXTURE_CACHE_VERSION:
         return False
     mode: int = scene.head[(b"r", b"scemode")]
     return mode & (_USE_TEXTURE_CACHE | _GENERATE_TEXTURE_CACHE) == _USE_TEXTURE_CACHE

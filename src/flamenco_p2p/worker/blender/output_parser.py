@@ -427,10 +427,9 @@ _PATTERNS: Final = (
         r"ERROR Failed to load config from project: (.+)",
         _saying("Blender cannot load the project's colour configuration: {0}"),
     ),
-    _warning(
-        r"(?P<why>OpenColorIO Error: .*?(?:OCIO profile.*|be located)|"
-        r"Failed to load config from .+)",
-        remarks.COLOURS,
+    _ends_run(  # Blender would go on with other colours. It only loads the tables that it needs.
+        r"(OpenColorIO Error: .*?(?:OCIO profile.*|be located)|Failed to load config from .+)",
+        _saying("Blender cannot use the colour configuration: {0}"),
     ),
     _warning(r"^libpng error: .*Read error", _incomplete("A PNG picture is cut short.")),
     _warning(

@@ -125,6 +125,6 @@ def test_what_a_frame_lacks_is_named(scenes: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["gone.ocio", "junk.png", "old.ocio"])
-def test_a_colour_configuration_that_does_not_load_is_named(scenes: Path, name: str) -> None:
-    _, lines = run(scenes, OCIO=str(scenes / name))
-    assert "Colours may differ" in warnings(lines)
+def test_a_colour_configuration_that_does_not_load_is_a_failure(scenes: Path, name: str) -> None:
+    output, _ = run(scenes, OCIO=str(scenes / name))
+    assert "cannot use the colour configuration" in text_of(output.failure_reasons())
