@@ -32,6 +32,10 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         with patch.object(clock, "time", self._clocks):
             super().run_forever()
 
+    async def shutdown_default_executor(self, timeout: float | None = None) -> None:  # noqa: ASYNC109
+        """A thread that is ending looks idle, so the clock would jump to the time limit."""
+        await super().shutdown_default_executor()
+
 
 class _Clocks:
     """Stands for the module `time`. Its wall clock is never behind the times of files."""

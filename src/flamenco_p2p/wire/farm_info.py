@@ -199,6 +199,8 @@ class HomeNetworks(Struct, frozen=True, kw_only=True):
 
 
 class JoinedMachine(Struct, frozen=True):
+    """A machine that has joined the farm on a network that is no longer trusted."""
+
     id: str
     name: str
 

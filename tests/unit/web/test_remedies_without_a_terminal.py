@@ -51,7 +51,7 @@ def python_texts(path):
             hidden.update(ast.walk(node))
         elif node not in hidden and isinstance(node, ast.JoinedStr):
             hidden.update(ast.walk(node))
-            yield "".join(getattr(part, "s", "{}") for part in node.values)
+            yield "".join(p.value if isinstance(p, ast.Constant) else "{}" for p in node.values)
         elif node not in hidden and isinstance(node, ast.Constant) and isinstance(node.value, str):
             yield node.value
 

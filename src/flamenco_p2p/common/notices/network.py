@@ -30,8 +30,8 @@ TRUST_QUESTION: Final = row(
     "Render together with {short}?",
     "This program also runs on {machine}. Is this your own network ({adapter})? If you trust it, "
     "everybody on it can run programs on your machines.",
-    "At home or in your studio, run `flamenco-p2p home {word}`. Elsewhere, run `flamenco-p2p home "
-    "{word} --undo`.",
+    "At home or in your studio, press “Trust This Network”, or run `flamenco-p2p home {word}`. "
+    "Elsewhere, press “Not My Network”, or run `flamenco-p2p home {word} --undo`.",
     _TRUST,
 )
 FIREWALL_BLOCKS: Final = row(
