@@ -7,7 +7,7 @@ from typing import Final
 import click
 
 from flamenco_p2p.common.errors import FarmError
-from flamenco_p2p.common.machine.program_folder import programs_in, rank_of
+from flamenco_p2p.common.machine.program_folder import programs_in, version_of
 from flamenco_p2p.distribution.installation import Installation
 from flamenco_p2p.distribution.installer import NewerInstalled, install
 
@@ -38,6 +38,6 @@ def install_unpacked(unpacked: Path, place: Path, *, allow_older: bool, side_by_
     if others:
         Installation(place.absolute(), Path.home()).supersede()
         click.echo(
-            f"flamenco-p2p {rank_of(place)[0]} is installed. If a node is running, restart it: "
+            f"flamenco-p2p {version_of(place)} is installed. If a node is running, restart it: "
             "flamenco-p2p stop, then flamenco-p2p start."
         )

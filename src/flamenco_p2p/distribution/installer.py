@@ -25,7 +25,7 @@ from flamenco_p2p.common.machine.own_folders import (
     is_link,
     mark_folder,
 )
-from flamenco_p2p.common.machine.program_folder import Staging, rank_of, start_command
+from flamenco_p2p.common.machine.program_folder import Staging, rank_of, start_command, version_of
 from flamenco_p2p.distribution import replacing
 from flamenco_p2p.system import disk
 from flamenco_p2p.system.errors import file_error_text
@@ -47,7 +47,7 @@ class NewerInstalled(Conflict):
 
     def __init__(self, folder: Path) -> None:
         super().__init__(
-            f"A newer flamenco-p2p ({rank_of(folder)[0]}) is installed in {folder}.",
+            f"A newer flamenco-p2p ({version_of(folder)}) is installed in {folder}.",
             remedy="To repair or update it, use a newer download.",
         )
         self.folder = folder

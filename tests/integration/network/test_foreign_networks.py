@@ -356,8 +356,14 @@ def test_a_server_joins_through_any_member_in_a_public_subnet_that_a_person_has_
     server.start("--join", other.address)
     studio.wait_keys_known([server, first, second])
     first.run("home", "--undo")
-    assert "public subnet" not in first.run("doctor", "--farm-only")
     travel.wait_status(401)
+
+    def diagnosis() -> str:
+        with suppress(AssertionError):  # a problem, until the machines have connected anew
+            return first.run("doctor", "--farm-only")
+        return ""
+
+    assert "public subnet" not in studio.wait(diagnosis, "the doctor finds no problem")
 
 
 def test_another_account_is_not_this_machines_user_by_its_address(travel: Travel) -> None:

@@ -42,6 +42,17 @@ def read_time(text: str, now: datetime) -> datetime:
     The text is a time of day such as "20:00" or "8pm", which means its next occurrence, or a day
     with a time, or a duration from now.
     """
+    instant = _instant(text, now)
+    try:
+        instant.astimezone()
+    except (ValueError, OverflowError, OSError):  # the system's time zones end at some year
+        raise Refused(
+            f"“{truncate(text)}” is too far away.", remedy="Choose a nearer time."
+        ) from None
+    return instant
+
+
+def _instant(text: str, now: datetime) -> datetime:
     iso = _as_iso(text, now)
     with suppress(ValueError):
         if ":" in iso and (at := time.fromisoformat(iso)).tzinfo is None:

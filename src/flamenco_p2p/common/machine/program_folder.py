@@ -73,12 +73,22 @@ def version_in(package: Path) -> str:
 
 def rank_of(folder: Path) -> Rank:
     """Return the rank of the program in a folder; the lowest rank if there is none."""
-    if (staging := Staging(folder)).ready.exists():
-        folder = staging.program
-    # The download's name tells the version of a program that has lost files.
-    version, committed_s = next(map(download_version, folder.glob(DOWNLOADS)), ""), 0
-    if (package := package_in(folder)) is not None:
-        version = version_in(package) or version
+    committed_s = 0
+    if (package := package_in(_latest(folder))) is not None:
         with suppress(OSError, ValueError):
             committed_s = int((package / COMMITTED_FILE).read_text("ascii"))
-    return version_key(version), committed_s
+    return version_key(version_of(folder)), committed_s
+
+
+def version_of(folder: Path) -> str:
+    """Return the version of the program in a folder; "" if there is none."""
+    folder = _latest(folder)
+    package = package_in(folder)
+    # The download's name tells the version of a program that has lost files.
+    named = next(map(download_version, folder.glob(DOWNLOADS)), "")
+    return (version_in(package) if package else "") or named
+
+
+def _latest(folder: Path) -> Path:
+    """A program that is ready to replace the one in a folder counts instead."""
+    return staging.program if (staging := Staging(folder)).ready.exists() else folder

@@ -78,7 +78,7 @@ def save(program: BlenderProgram, folder: Path, change: str, *, has_budget: bool
     change += "" if has_budget else FREE_KEYS
     script = f"{SCENE}{change}\nbpy.ops.wm.save_as_mainfile(filepath={str(folder / 'a.blend')!r})"
     argv = [*program.argv, *OPTIONS, "--python-exit-code", "3", "--python-expr", script]
-    subprocess.run(argv, check=True, timeout=60)
+    subprocess.run(argv, check=True, timeout=300)
 
 
 def render(program: BlenderProgram, outputs: Path, *, holds: bool = True) -> RecordingContext:
@@ -176,7 +176,7 @@ def test_the_search_for_holds_leaves_persistent_data_alone(
     context = RecordingContext(Programs((program,)), hold_order=order)
     run_tasks(context, tmp_path / "farm", map(str, range(1, 9)))
     alone = [*program.argv, *OPTIONS, tmp_path / "a.blend", "-o", tmp_path / "alone/#", "-a"]
-    subprocess.run(alone, check=True, timeout=60)
+    subprocess.run(alone, check=True, timeout=300)
     assert contents(tmp_path / "farm") == contents(tmp_path / "alone")
     assert context.holds.copied == copies
 

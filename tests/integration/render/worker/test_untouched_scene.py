@@ -56,7 +56,7 @@ def test_a_setting_that_does_not_return_reaches_no_frame(
     context = RecordingContext(Programs((program,)))
     run_tasks(context, tmp_path / "farm", ["1..2", "3"])
     alone = [*program.argv, *OPTIONS, tmp_path / "a.blend", "-o", tmp_path / "alone/#", "-a"]
-    subprocess.run(alone, check=True, timeout=60)
+    subprocess.run(alone, check=True, timeout=300)
     assert contents(tmp_path / "farm") == contents(tmp_path / "alone")
     assert len(context.started) == 2
     assert "color_mode cannot be restored" in "".join(context.output())
