@@ -159,8 +159,9 @@ class Farm:
                     message = answer.read()
                 return json.loads(message) if message else None
             except urllib.error.HTTPError as error:
-                if error.code != 503 or time.monotonic() > deadline:
-                    raise AssertionError(error.read().decode()) from None
+                with error:
+                    if error.code != 503 or time.monotonic() > deadline:
+                        raise AssertionError(error.read().decode()) from None
                 time.sleep(0.2)
 
     def manager(self) -> str:

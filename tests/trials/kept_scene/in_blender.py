@@ -26,7 +26,6 @@ call_animation = of_farm("rendering.render_calls").call_animation
 edited_header = import_module("flamenco_p2p_loaded.common.formats.image_metadata").edited_header
 
 RANDOM_SCENES = 300
-REPETITIONS = 5
 safe_scenes.HAS_RACES = False  # this Blender has one thread, and the list must hold without them
 
 
@@ -73,9 +72,8 @@ def compare(name, chance, *, unlisted):
 
     with watch.watching(observe, is_new=True) if watch else nullcontext():
         differ = differing_frames(scene, chance, usual)
-    # Some scenes give other pictures by themselves, as with Bevel, but not each time.
-    again = (render(scene, FRAMES[0], FRAMES[-1]) for _ in range(REPETITIONS))
-    is_repeatable = not differ or all(one == usual for one in again)
+    # Some scenes give other pictures each time by themselves.
+    is_repeatable = not differ or usual == render(scene, FRAMES[0], FRAMES[-1])
     moves = len({*usual.values()}) > 1
     return result | {"differ": differ * is_repeatable, "moves": moves, "repeats": is_repeatable}
 

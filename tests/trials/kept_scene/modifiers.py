@@ -111,6 +111,8 @@ def on_body(kinds, scene):
     weights = body.vertex_groups.new(name=_GROUP)
     for vertex in body.data.vertices:
         weights.add([vertex.index], 0.5 + vertex.co.x + vertex.co.z / 3, "REPLACE")
+    if "BEVEL" in kinds:  # it rounds UVs differently in each run
+        body.data.uv_layers.remove(body.data.uv_layers[0])
     shade(body, "Attribute", attribute_name=_GROUP)
     move(body, "rotation_euler", (0.2, 0.3, 0))
     helpers = _add_helpers(body)

@@ -18,7 +18,7 @@ from typing import Any
 import bpy
 
 from ...common.check.tolerance import Picture, look_alike
-from ...common.formats.exr_headers import channels_of, has_plain_floats, headers_in
+from ...common.formats.exr_headers import Header, channels_of, has_plain_floats, headers_in
 from ...common.formats.pixel_digests import EXR_MAGIC, pixel_digest
 from ...common.protocol import lines
 from ...common.protocol.pictures import ComparisonRequest
@@ -74,11 +74,15 @@ def _pictures_in(path: Path, spare: Path) -> Iterator[Picture]:
         is_exr = file.read(len(EXR_MAGIC)) == EXR_MAGIC
         file.seek(0)
         headers = headers_in(file) if is_exr else []
-    if len(headers) < 2 and not any("." in name for one in headers for name in channels_of(one)):
+    if len(headers) < 2 and not any(map(_has_layers_or_views, headers)):
         yield _single_picture(path)
     else:
         is_plain = all(map(has_plain_floats, headers))
         yield from _passes(read_pass_file(path if is_plain else _unpacked(path, spare)))
+
+
+def _has_layers_or_views(header: Header) -> bool:
+    return "multiView" in header or any("." in name for name in channels_of(header))
 
 
 @contextmanager
