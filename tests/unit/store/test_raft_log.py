@@ -57,9 +57,11 @@ def log(path: Path) -> Iterator[RaftLog]:
 
 
 def reopened(log: RaftLog, path: Path) -> RaftLog:
-    """Close and open the log."""
+    """Close the log, and open it again in the same object, which its owner closes."""
     log.close()
-    return RaftLog(path)
+    vars(log).clear()
+    log.__init__(path)
+    return log
 
 
 def change(path: Path, sql: str, *values: object) -> None:
@@ -79,6 +81,7 @@ def test_a_new_log_is_empty_and_begins_after_the_databases_index(path: Path) -> 
     log.load(7)
     log.save([persist(hard=HARD)])
     assert reopened(log, path).load(7) == LoadedLog(HARD, 8, 7, ())
+    log.close()
 
 
 def test_saved_entries_are_read_back(log: RaftLog, path: Path) -> None:
@@ -301,8 +304,8 @@ def test_a_log_that_has_lost_entries_is_detected(log: RaftLog, path: Path) -> No
 def test_damage_is_reported_and_not_skipped(log: RaftLog, path: Path, damage: str) -> None:
     log.close()
     change(path, damage)
-    with pytest.raises(DamagedLog):
-        RaftLog(path).load(0)
+    with pytest.raises(DamagedLog), closing(RaftLog(path)) as damaged:
+        damaged.load(0)
 
 
 def test_an_entry_of_a_newer_version_is_not_damage(log: RaftLog, path: Path) -> None:
