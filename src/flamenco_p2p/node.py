@@ -88,6 +88,7 @@ class RunningNode(Struct, frozen=True):
     stop_requested: asyncio.Event  # by this machine's user
     update: asyncio.Future[UpdateOrder | None]  # see `Updater.ready`
     removal: RemovalService
+    blender_news: asyncio.Queue[str]  # see `Embedded.news`
     temporary: TemporaryNode | None = None
 
 
@@ -119,7 +120,7 @@ async def running_node(config: Config, folder: DataFolder) -> AsyncIterator[Runn
             yield RunningNode(
                 server.url, server.port, config.port not in (0, server.port), node.worker,
                 cluster.status, cluster.failure, node.stop_requested, node.software.updater.ready,
-                node.removal, node.temporary,
+                node.removal, node.software.copies.embedded.news, node.temporary,
             )  # fmt: skip
         finally:
             await node.stop()

@@ -104,7 +104,9 @@ async def plan(submitter: Submitter, request: JobRequest) -> list[Planned]:
     _refuse_fixed_axes(request)
     plan_jobs = _plan_combinations if is_combined else _plan_one
     need, data_dir = job_builder.blender_need(request, scene), submitter.target.data_dir
-    programs = await blenders_for(need, data_dir, request.blender_path, submitter.show_step)
+    programs = await blenders_for(
+        need, data_dir, request.blender_path, submitter.show_step, submitter.inform
+    )
     async with job_builder.scene_in_blender(request, scene, programs, submitter.target) as opened:
         planned, profile = await asyncio.gather(
             plan_jobs(submitter, request, opened),

@@ -23,11 +23,15 @@ async def own_blenders(data_dir: Path, named: str = "") -> Programs:
 
 
 async def blenders_for(
-    need: BlenderRequirement, data_dir: Path, named: str, show: Callable[[str], None]
+    need: BlenderRequirement,
+    data_dir: Path,
+    named: str,
+    show: Callable[[str], None],
+    announce: Callable[[str], None],
 ) -> Programs:
     """Find this machine's Blenders, after fetching the embedded one if it is due."""
     programs = await own_blenders(data_dir, named)
-    has_fetched = await fetch_if_needed(programs, need, show)
+    has_fetched = await fetch_if_needed(programs, need, show, announce)
     return await own_blenders(data_dir, named) if has_fetched else programs
 
 

@@ -58,6 +58,7 @@ FETCH_OFFER: Final = (
     "To get one from the Internet, press “Fetch Blender” on the farm's page, or run "
     "`flamenco-p2p fetch-blender`."
 )
+FETCHES_BLENDER: Final = "This machine has no Blender yet, and fetches one by itself."
 NO_FFMPEG: Final = "No FFmpeg was found. To make videos on this machine, install Blender or FFmpeg."
 BLENDER_ENCODES_VIDEOS: Final = "No FFmpeg was found, so Blender makes the videos on this machine."
 
@@ -254,18 +255,23 @@ class Programs(Struct, frozen=True):
             unavailable.add("ffmpeg")
         return tuple(kind for kind in task_types if kind not in unavailable)
 
-    def describe(self) -> list[str]:
-        """Return sentences about this machine's programs, missing ones, and how to install them."""
+    def describe(self, *, may_fetch: bool = False) -> list[str]:
+        """Return sentences about this machine's programs, missing ones, and how to install them.
+
+        `may_fetch`: the machine fetches the embedded Blender without asking.
+        """
         available = [
             f"Blender {format_version(one.version)} ({one.kind}): {one.path}"
             for one in self.blenders
         ]
-        missing = [*self.missing] if self.blenders else self._no_blender_messages()
+        missing = self.missing if self.blenders else self._no_blender_messages(may_fetch=may_fetch)
         if self.ffmpeg is None:
             return [*available, *missing, BLENDER_ENCODES_VIDEOS if self.blenders else NO_FFMPEG]
         return [*available, f"FFmpeg ({self.ffmpeg.kind}): {self.ffmpeg.path}", *missing]
 
-    def _no_blender_messages(self) -> list[str]:
+    def _no_blender_messages(self, *, may_fetch: bool = False) -> list[str]:
+        if may_fetch and self.fetchable:
+            return [FETCHES_BLENDER, *self.missing]
         return [
             "No Blender was found on this machine. Install one from blender.org, put its folder "
             "into PATH, or name it in the settings. If another machine has a portable one, this "

@@ -49,6 +49,7 @@ from flamenco_p2p.data_folder import (
     remedy_for_volume,
     was_on_this_computer,
 )
+from flamenco_p2p.distribution import blender_wheel
 from flamenco_p2p.distribution.installation import installation, installed_command
 from flamenco_p2p.farm.cluster import ClusterView, NodeView
 from flamenco_p2p.farm.ids import format_id
@@ -462,7 +463,7 @@ def _complete_installation() -> None:
 
 
 async def _introduce(config: Config, node: RunningNode) -> None:
-    """Print which farm the node belongs to, and with which programs it renders."""
+    """Print which farm the node belongs to, its programs, and how a fetch of Blender goes."""
     manager = await node.cluster.wait_for_manager(_FARM_WAIT_S)
     if config.temporary and manager is None:
         why = why_alone(node.cluster.view(), config.join)
@@ -477,9 +478,13 @@ async def _introduce(config: Config, node: RunningNode) -> None:
     if node.worker is None:
         print_line("  programs         not needed: this machine does not render")
     else:
-        for sentence in (await asyncio.shield(node.worker.programs)).describe():
+        programs = await asyncio.shield(node.worker.programs)
+        may_fetch = not programs.blenders and await asyncio.to_thread(blender_wheel.is_asked_for)
+        for sentence in programs.describe(may_fetch=may_fetch):
             print_line(f"  programs         {sentence}")
     print_line("Submit a scene with `flamenco-p2p submit FILE.blend`. Stop with Ctrl+C.")
+    while True:
+        print_line(await node.blender_news.get())
 
 
 def farm_line(

@@ -19,11 +19,11 @@ from flamenco_p2p.common.machine.addon_notes import note_origin, programs_folder
 from flamenco_p2p.common.machine.blender_variables import remember_blender
 from flamenco_p2p.common.machine.node_search import user_folder
 from flamenco_p2p.config import load_config
-from flamenco_p2p.distribution.blender_wheel import embedded_python
+from flamenco_p2p.distribution.blender_wheel import embedded_python, fetchable, is_asked_for
 from flamenco_p2p.distribution.installation import program_command, runs_from
 from flamenco_p2p.system.tools import start_apart
 from flamenco_p2p.wire.farm_info import Cluster
-from flamenco_p2p.worker.programs import blender_candidates
+from flamenco_p2p.worker.programs import FETCHES_BLENDER, blender_candidates
 
 START_WITHIN_S: Final = 120.0
 JOIN_WITHIN_S: Final = 20.0
@@ -64,7 +64,7 @@ def _name_blenders(data_dir: Path, given: Path | None) -> None:
         places = (Path.home(), Path("/opt"), Path("/srv"))
         found = (path for place in places for path in place.glob("*/[bB]lender*/blender"))
         if not (more := [path for path in found if path.is_file()]):
-            print_line(_NO_BLENDER)
+            print_line(FETCHES_BLENDER if fetchable() and is_asked_for() else _NO_BLENDER)
     for path in more:
         remember_blender(user_folder(os.environ), str(path), {})
 

@@ -16,11 +16,15 @@ LAST_RETRY_S: Final = 6 * 3600.0
 
 
 class Embedded:
-    """`offer`: its name and size while people can ask for it. `note`: its progress or failure."""
+    """`offer`: its name and size while people can ask for it. `note`: its progress or failure.
+
+    `news`: the beginning of a fetch and the arrival, for the terminal; the log shows a failure.
+    """
 
     def __init__(self, machine: str) -> None:
         self.offer = self.note = ""
         self.is_clicked = self.has_arrived = False
+        self.news = asyncio.Queue[str]()
         self._machine = machine
         self._retry_s, self._pause_s = 0.0, FIRST_RETRY_S
 
@@ -29,7 +33,7 @@ class Embedded:
         if blender is None or not (is_needed or self.is_clicked):
             self.offer = self.note = ""
         elif await asyncio.to_thread(blender_wheel.fetchable) is None:  # another program has got it
-            self.offer, self.note, self.has_arrived = "", "", True
+            self._note_arrival(blender)
         elif self.is_clicked or await self._may_fetch():
             await self._fetch(blender)
         else:
@@ -45,6 +49,7 @@ class Embedded:
         log.info("fetching %s", blender.offer)
         self.offer = ""
         self._show(f"Fetching {blender.offer}.")
+        self.news.put_nowait(f"Fetching {blender.offer}; the farm's page shows the progress.")
         try:
             await fetch_blender(self._show)
         except Conflict as error:
@@ -54,9 +59,14 @@ class Embedded:
             self._retry_s = clock.steady_s() + self._pause_s
             self._pause_s = min(2 * self._pause_s, LAST_RETRY_S)
         else:
-            log.info("Blender %s has arrived", blender.number)
-            self.note, self.has_arrived = "", True
+            self._note_arrival(blender)
         self.is_clicked = False
+
+    def _note_arrival(self, blender: PinnedBlender) -> None:
+        if not self.has_arrived:
+            log.info("Blender %s has arrived", blender.number)
+            self.news.put_nowait(f"Blender {blender.number} is ready.")
+        self.offer, self.note, self.has_arrived = "", "", True
 
     def _show(self, text: str) -> None:
         self.note = f"On {self._machine}: {text}"
