@@ -195,7 +195,11 @@ def test_one_click_copies_a_lacking_file_and_keeps_the_finished_frames(farm: Far
     farm.run(*submit, "--output", "farm", "--wait", expect=1)
     stopped = farm.answer("jobs", "last")
     assert "size_*.txt”" in farm.run("errors", "last").stdout
+    why = farm.run("why", "last").stdout
+    assert ("flamenco-p2p repair" in why, "submit" in why.partition("\n")[2]) == (True, False)
     went_on = copy_and_go_on(farm, in_panel=True)
+    for command in ("why", "errors", "jobs"):
+        assert "Copy and go on" not in farm.run(command, stopped["id"], "--json").stdout
     assert went_on["kept"]["frames"] == "1,2"
     assert went_on["storage"]["files"]["files"] == stopped["storage"]["files"]["files"] + 2
     assert not farm.answer("jobs", stopped["id"])["summary"].get("needs_attention")

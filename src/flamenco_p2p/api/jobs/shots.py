@@ -153,7 +153,9 @@ async def _with_lacking_files(
 ) -> wire.ShotsWanted:
     """Add the files that a job's view offers to copy; return the request that goes on with it."""
     job, errors = await farm.manager.repairs.errors(job_id)
-    globs = [glob for one in errors if one.repair for glob in wanted_files(one.group.example.error)]
+    # A repeated request finds the job dismissed, and without its offer.
+    offered = (one.group.example.error for one in errors if one.repair or job.dismissed)
+    globs = [glob for error in offered for glob in wanted_files(error)]
     if not globs:
         raise Conflict("The job lacks no file.", remedy="Look at the job again.")
     try:

@@ -52,7 +52,7 @@ from flamenco_p2p.rules.jobs.final_video import JobVideos
 from flamenco_p2p.rules.jobs.job_summary import RUNS_SCRIPT, was_stopped
 from flamenco_p2p.rules.jobs.job_views import JobFacts, job_view
 from flamenco_p2p.rules.jobs.one_blender import other_choice, other_series, version_remark
-from flamenco_p2p.rules.jobs.repairs import overrides_of, repair_of_failure
+from flamenco_p2p.rules.jobs.repairs import is_copy_settled, overrides_of, repair_of_failure
 from flamenco_p2p.rules.jobs.scheduling import can_render, is_schedulable
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.waiting_facts import FarmContext, JobWork, WakeTime
@@ -402,7 +402,8 @@ class Repairs(ManagerPart):
                 group.is_consequence or is_past
             )
             repair = repair_of_failure(group.example.error, job) if is_final else None
-            if job.status is JobStatus.COMPLETED or _has_only(group, completed):
+            is_settled = is_copy_settled(group.example.error, job)
+            if job.status is JobStatus.COMPLETED or is_settled or _has_only(group, completed):
                 group = structs.replace(group, remedy="")
             errors.append(JobError(group, describe_failure(group, names, frames), repair))
         return job, errors

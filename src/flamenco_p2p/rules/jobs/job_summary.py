@@ -15,7 +15,12 @@ from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.rules.errors import needs_new_file, remedy_for
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.jobs.progress import is_in_test, job_progress
-from flamenco_p2p.rules.jobs.repairs import Obstacle, first_sentence, repair_of_failure
+from flamenco_p2p.rules.jobs.repairs import (
+    Obstacle,
+    first_sentence,
+    is_copy_settled,
+    repair_of_failure,
+)
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE
 
 _STATES: Final = {
@@ -50,11 +55,12 @@ def job_summary(job: Job, machines: int, obstacle: Obstacle | None = None) -> Jo
     failure, repair = ("", None) if obstacle is None else obstacle
     if job.error and has_failed:
         failure, repair = end_sentence(first_sentence(error)), repair_of_failure(error, job)
+    remedy = remedy_for(error) if is_stopped and not is_copy_settled(error, job) else ""
     offers = sum(one.code == PROCESSOR_DENOISES for one in job.warnings)
     return JobSummary(
         state=job_state(job, machines), done=done, total=total, noun=noun, machines=machines,
         failures=failures, failed_frames=failed if noun == "frame" else 0,
-        reason=f"{stop_text(job)} {remedy_for(error)}".strip() if is_stopped else "",
+        reason=f"{stop_text(job)} {remedy}".strip() if is_stopped else "",
         can_retry=(is_stopped or job.tally.failed > 0) and not is_final,
         failure=failure, repair=repair, warnings=len(job.spec.warnings) - offers,
         is_test=is_in_test(job),

@@ -55,7 +55,7 @@ from flamenco_p2p.rules.jobs.awaited_transfers import (
 )
 from flamenco_p2p.rules.jobs.final_video import JobVideos, is_last_task, is_made, is_offered
 from flamenco_p2p.rules.jobs.job_summary import stop_text
-from flamenco_p2p.rules.jobs.repairs import first_sentence
+from flamenco_p2p.rules.jobs.repairs import first_sentence, is_copy_settled
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE
 from flamenco_p2p.rules.jobs.worker_eligibility import PERMANENT_OBSTACLES
 from flamenco_p2p.rules.plan.kept_scenes import kept_scene_notice
@@ -215,6 +215,7 @@ def _failures(facts: JobFacts) -> Iterator[JobNotice]:
 
     def failure(error: Notice, details: str, remedy: str, repair: Repair | None) -> JobNotice:
         line = words(error).line if error.code in _QUOTING_PYTHON else first_sentence(error)
+        remedy = "" if is_copy_settled(error, job) else remedy
         return shown(
             error, Topic.FAILURE, Severity.ERROR, *(_repairs(repair) or _retry(facts)),
             line=end_sentence(line) or details, details=details,

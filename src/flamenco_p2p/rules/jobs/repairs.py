@@ -90,8 +90,15 @@ def repair_kinds(error: Notice) -> tuple[RepairKind, ...]:
     return tuple(kind for kind in kinds if kind is not RepairKind.AGAIN or not stays_missing)
 
 
+def is_copy_settled(error: Notice, job: Job) -> bool:
+    """Return whether a job's lack of a file is past: the job that goes on for it dismisses it."""
+    return job.dismissed and error.concerns(*_ERRORS[RepairKind.COPY])
+
+
 def repair_of_failure(error: Notice, job: Job) -> Repair | None:
     """Return the best repair for a job's error that would still change something, or None."""
+    if is_copy_settled(error, job):
+        return None
     for kind in repair_kinds(error):
         overrides = overrides_of(kind, job)
         needs_overrides = kind not in (RepairKind.AGAIN, RepairKind.COPY, RepairKind.CPU)

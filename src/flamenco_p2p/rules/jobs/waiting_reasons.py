@@ -15,7 +15,14 @@ from flamenco_p2p.common.notices import words
 from flamenco_p2p.common.text import count_noun, end_sentence, join_names
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.ids import WorkerId
-from flamenco_p2p.farm.job_reports import Code, JobState, Reason, WorkerCode, WorkerEligibility
+from flamenco_p2p.farm.job_reports import (
+    Code,
+    JobState,
+    Reason,
+    RepairKind,
+    WorkerCode,
+    WorkerEligibility,
+)
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.stalls import StalledMachine
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
@@ -28,6 +35,7 @@ from flamenco_p2p.rules.jobs.job_summary import (
     was_stopped,
 )
 from flamenco_p2p.rules.jobs.progress import small_test_percentage
+from flamenco_p2p.rules.jobs.repairs import is_copy_settled
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 from flamenco_p2p.rules.jobs.waiting_facts import FarmContext, JobWork, TaskFacts
 from flamenco_p2p.rules.jobs.worker_eligibility import (
@@ -209,6 +217,10 @@ def _failure_reason(job: Job) -> Reason:
         remedy += " If you change its files, submit it again instead: it has copies of them."
     if was_stopped(job) and not end.can_retry:
         remedy = "Look at the job's errors, correct its file, and submit that again."
+    if end.repair and end.repair.kind is RepairKind.COPY:
+        remedy = "Copy the file that it lacks; the scene can stay as it is."
+    elif job.error and is_copy_settled(job.error, job):
+        remedy = "Its failure is dismissed."
     return Reason(Code.FAILED, sentence, remedy)
 
 
