@@ -20,6 +20,7 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.common.text import join_names
 from flamenco_p2p.library.lookup import NoMatch, match_one
+from flamenco_p2p.rules.network_obstacles import adapter_word
 from flamenco_p2p.wire.farm_info import (
     Cluster,
     ClusterNode,
@@ -137,8 +138,8 @@ def home(*, adapter: str | None, undo: bool) -> None:
     On other networks, an open farm is closed to all but its own machines, and no new machine joins.
     A desktop trusts its first wired network by itself. Never trust a public Wi-Fi.
 
-    ADAPTER chooses one network, such as eth0 or Wi-Fi. A VPN is trusted only if you name it, and so
-    is a public subnet if the machine has a private network, too.
+    ADAPTER chooses one network, such as eth0 or Wi-Fi. A VPN or a public subnet is trusted only if
+    you name its adapter.
     """
     found = call(routes.FETCH_NETWORKS)
     chosen = _chosen_networks(found, adapter, undo=undo)
@@ -154,7 +155,7 @@ def home(*, adapter: str | None, undo: bool) -> None:
         now = call(routes.FETCH_NETWORKS)
         if names := {each.name for one in (*now.networks, *now.vpns) for each in one.joined}:
             print_line(
-                f"These have joined there, and stay in the farm: {join_names(sorted(names))}. "
+                f"These were first met there, and stay in the farm: {join_names(sorted(names))}. "
                 "Remove those that are not yours under Settings on this machine's page."
             )
         return
@@ -170,9 +171,17 @@ def _chosen_networks(found: Networks, adapter: str | None, *, undo: bool) -> lis
     if not everything:
         raise Refused("This node has no network.", remedy="Connect it to one, then try again.")
     private = [one for one in found.networks if not one.is_public]
-    chosen = everything if undo else private or list(found.networks)
+    chosen = everything if undo else private
     if adapter is not None:
         chosen = [one for one in everything if one.interface.casefold() == adapter.casefold()]
+    elif not chosen and found.networks:
+        public = found.networks[0]
+        raise Refused(
+            f"Nothing was changed: {public.network} is a public subnet, in which strangers could "
+            "run programs on your machines.",
+            remedy="To add machines there, lock the farm and give them a code. To trust it anyway, "
+            f"run `flamenco-p2p home {adapter_word(public.interface)}`.",
+        )
     if not chosen:
         names = ", ".join(dict.fromkeys(one.interface for one in everything))
         missing = f"no adapter “{adapter}”" if adapter else "no network but a VPN"

@@ -72,7 +72,7 @@ def access() -> None:
     """Show whether the farm is locked, who has access, and who is asking for it."""
     state = call_for_result(routes.FETCH_ACCESS)
     if not state.locked:
-        print_line("The farm is open to everybody on its network. Lock it: flamenco-p2p lock")
+        print_line("The farm is open to all on its trusted networks. Lock it: flamenco-p2p lock")
     elif state.role != "everything":
         print_line(f"The farm is locked. This link has the role “{state.role}”.")
     else:

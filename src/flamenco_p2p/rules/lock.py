@@ -26,7 +26,7 @@ Rows = dict[str, str]
 
 _LINK_ID_DIGITS: Final = 16
 
-NOT_LOCKED: Final = "This farm is not locked, so everybody on its network is let in."
+NOT_LOCKED: Final = "This farm is not locked: on a network that it trusts, nobody needs a code."
 HOW_TO_LOCK: Final = "To lock it, press “Lock the farm” or run `flamenco-p2p lock`."
 _NEEDS: Final = {
     Role.SUBMIT: "Ask for a link with the role “submit”.",

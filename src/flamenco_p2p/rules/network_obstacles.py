@@ -28,13 +28,18 @@ def for_foreign_networks(foreign: Sequence[NearbyNetwork]) -> NetworkObstacle | 
     return _obstacle(_about(network.FOREIGN_NETWORK, offered), "trust", _network_ids(offered))
 
 
+def adapter_word(adapter: str) -> str:
+    """Return an adapter's name as it is typed in a command."""
+    return f'"{adapter}"' if " " in adapter else adapter
+
+
 def trust_question(neighbour: Neighbour) -> TrustQuestion:
     name, address, on = neighbour.name, neighbour.address, neighbour.network
     values: dict[str, str | int | float | bool] = {
         "short": f"“{name}”" if name else address,
         "machine": f"“{name}” at {address}" if name else f"the machine at {address}",
         "adapter": on.interface,
-        "word": f'"{on.interface}"' if " " in on.interface else on.interface,
+        "word": adapter_word(on.interface),
     }
     said = words(Notice(network.TRUST_QUESTION, values))
     return TrustQuestion(
@@ -48,7 +53,8 @@ def _about(code: str, networks: Sequence[NearbyNetwork]) -> Notice:
     why = network.AMBIGUOUS_NETWORK if any(one.is_ambiguous for one in networks) else ""
     if any(one.is_public for one in networks):
         why = network.PUBLIC_SUBNET
-    return Notice(code, {"networks": names, "adapter": adapters, "why": why})
+    word = adapter_word(networks[0].interface)
+    return Notice(code, {"networks": names, "adapter": adapters, "why": why, "word": word})
 
 
 def _network_ids(networks: Sequence[NearbyNetwork]) -> tuple[str, ...]:

@@ -348,7 +348,11 @@ def test_a_server_joins_through_any_member_in_a_public_subnet_that_a_person_has_
     server, first, second = travel.laptop, travel.desk, travel.home
     travel.lan.readdress(f"203.0.113.{number}" for number in range(1, 6))
     studio.start([first])
-    first.run("home")
+    with pytest.raises(AssertionError, match="home eth0`"):
+        first.run("home")
+    assert not any(one["is_trusted"] for one in first.get(routes.FETCH_NETWORKS.path)["networks"])
+    assert "home eth0`" in first.get(routes.GET_CLUSTER.path)["obstacle"]["remedy"]
+    first.run("home", "eth0")
     assert "public subnet 203.0.113.0/24" in first.run("doctor", "--farm-only")
     second.start("--join", first.address)
     studio.wait_keys_known([first, second])

@@ -15,7 +15,7 @@ FOREIGN_NETWORK: Final = row(
     "Nothing is wrong: your jobs and your own machines work here as usual. The farm does not trust "
     "{networks}, so it keeps strangers on it out.{why}",
     "In a café or a hotel, leave it so. On your own network, press “Trust This Network” or run "
-    "`flamenco-p2p home` to let new machines in.",
+    "`flamenco-p2p home {word}` to let new machines in.",
     _TRUST,
 )
 AMBIGUOUS_NETWORK: Final = (

@@ -35,7 +35,7 @@ class FarmAccess extends Component {
   /** @param {any} access */
   #open(access) {
     const outdated = access.machines.some((/** @type {any} */ one) => one.outdated);
-    return html`<p>This farm is <strong>open</strong>: everybody on its network can submit jobs, and so run programs on all its machines.</p>
+    return html`<p>This farm is <strong>open</strong>: everybody on a network that it trusts can submit jobs, and so run programs on all its machines.</p>
       <h2>If you lock it</h2>
       <ul class="effects">${access.effects.map((/** @type {string} */ effect) => html`<li>${effect}</li>`)}</ul>
       ${machineList(access)}

@@ -217,10 +217,10 @@ class FarmNetworks extends Component {
     return html`${strangers.length ? html`<h2>Other farms nearby</h2><ul class="rows">${repeat(strangers, ({ farm }) => farm, (one) => html`<li>
         <span><strong>${one.name}</strong> <span class="dim">on ${one.node_name}</span></span>
         ${actionButton(acceptFarm, [one])}</li>`)}</ul>` : ''}
-      ${networks.length ? html`<h2>Trusted networks</h2><p class="dim">There, everybody can use the farm, and new machines join. Elsewhere it is closed to strangers.</p>
+      ${networks.length ? html`<h2>This machine’s networks</h2><p class="dim">On a trusted network, everybody can use the farm, and new machines join. Elsewhere it is closed to strangers.</p>
         <ul class="rows">${repeat(networks, (/** @type {any} */ one) => one.fingerprint, (/** @type {any} */ one) => html`<li><span>${one.network} <span class="dim">${one.interface}${one.is_public ? ', public addresses' : ''}</span></span>
-          ${one.is_trusted ? html`<span class="dim">trusted</span> ${actionButton(distrustNetwork, [one.fingerprint])}` : actionButton(trustNetwork, [one.fingerprint])}</li>`)}</ul>` : ''}
-      ${joined.length ? html`<h2>Machines from a network that you no longer trust</h2><p class="dim">They can still see the jobs, and run programs on your machines. Remove those that are not yours.</p>
+          ${one.is_trusted ? html`<span class="dim">trusted</span> ${actionButton(distrustNetwork, [one.fingerprint])}` : html`<span class="dim">not trusted</span> ${actionButton(trustNetwork, [one.fingerprint])}`}</li>`)}</ul>` : ''}
+      ${joined.length ? html`<h2>Are all these machines yours?</h2><p class="dim">If so, there is nothing to do. This machine first met them on a network that you no longer trust, and they stay in the farm. Remove only a stranger’s, which can still see the jobs and run programs on your machines.</p>
         <ul class="rows">${repeat(joined, ({ id }) => id, (one) => html`<li><span>${one.name}</span> ${actionButton(removeMachine, [one])}</li>`)}</ul>` : ''}`;
   }
 }
