@@ -6,7 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.rules.frames.batches import LONG_FRAME_S
 from flamenco_p2p.system.resources import IdleCores
+from flamenco_p2p.worker import frames_at_once
+from flamenco_p2p.worker.commands import blender as blender_command
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests.integration.farm.studio import NO_VIDEO, SCENE, Studio, studio_in
 from tests.integration.farm.terminal import LIMIT_S
@@ -55,6 +58,19 @@ def test_a_flight_says_that_its_scene_was_kept(farm: Studio, tmp_path: Path, way
     assert len(completions(tmp_path)) == 16
 
 
+def test_a_long_check_does_not_end_its_batch(
+    farm: Studio, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(frames_at_once, "wanted_size", lambda _: 100)  # the job ends with a batch
+    monkeypatch.setattr(blender_command, "BATCH_LIMIT_S", LIMIT_S)
+    slow = in_keepers(
+        "import time; folder = keeper.temporary_folder; "
+        f"keeper.temporary_folder = lambda: time.sleep({LONG_FRAME_S / 2 + 0.1}) or folder()"
+    )
+    assert KEPT in render(farm, tmp_path, FLIGHT + slow)
+    assert len(completions(tmp_path)) == 16
+
+
 def test_one_setting_switches_it_off(farm: Studio, tmp_path: Path) -> None:
     farm.run("settings", "keep_scenes", "false")
     assert KEPT not in render(farm, tmp_path, FLIGHT)
@@ -79,3 +95,4 @@ def test_frames_of_a_blender_that_is_killed_before_its_check_are_rendered_again(
 ) -> None:
     dies = in_keepers("keeper.SceneKeeper._check = lambda *_: os._exit(137)")
     assert KEPT not in render(farm, tmp_path, ROLLING_ROCK + ALL_IS_LISTED + dies)
+    assert "its kept scene was not checked" in farm.run("why", "shot/8")

@@ -84,6 +84,9 @@ class RecordingContext:
     def repeat_steps(self) -> None:
         pass
 
+    def begin_scene_check(self) -> None:
+        pass
+
     async def step(self) -> None:
         self.steps += 1
 

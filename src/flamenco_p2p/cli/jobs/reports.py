@@ -1,5 +1,6 @@
 """Commands that show what happens in the farm, and what goes wrong with jobs."""
 
+import re
 from collections.abc import Iterable
 from typing import Final
 
@@ -26,6 +27,7 @@ from flamenco_p2p.cli.summary import (
 )
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.client.errors import optional_request
+from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.common.jobs.plain_views import state_rank
 from flamenco_p2p.common.text import is_or_has
@@ -40,6 +42,7 @@ from flamenco_p2p.wire.job_reports import JobError, WaitingReason
 from flamenco_p2p.wire.jobs import Job
 
 _LACKS_PROGRAM: Final = ("no-type", "no-blender", "no-device")
+_REQUEUE_NOTE: Final = re.compile(r"^\S+ completed → \S+: (.+)", re.MULTILINE)
 _PROBLEMS: Final = (Topic.FAILURE, Topic.DELIVERY, Topic.REMARK, Topic.SUBMISSION)
 
 
@@ -81,6 +84,8 @@ def _explain_waiting(what: str) -> None:
             raise no_job from None
         answer = call_for_result(routes.EXPLAIN_WAITING_TASK, task.id)
         headline, notes = f"{task.name} of {label(job)} {is_or_has(answer.status)}.", []
+        with optional_request("Its log cannot be read.", print_note):
+            notes = [call_farm(_why_repeated, task.id)]
     else:
         job = _leading(jobs)
         answer = call_for_result(routes.EXPLAIN_WAITING_JOB, job.id)
@@ -104,6 +109,15 @@ def _explain_waiting(what: str) -> None:
             if (reason.code, worker.code) != ("running", "offline"):  # its sentence says so
                 print_line(f"  {worker.name}: {worker.sentence}")
     print_lines(*notes)
+
+
+async def _why_repeated(farm: FarmClient, task: str) -> str:
+    """Return why a completed task was last requeued, which only its log keeps; "" if it was not."""
+    if (info := await farm.call(routes.FETCH_TASK_LOG_INFO, task)) is None:
+        return ""
+    log = b"".join([chunk async for chunk in farm.download(info.url)])
+    found = _REQUEUE_NOTE.findall(log.decode(errors="replace"))
+    return f"{found[-1].rstrip('.')}." if found else ""
 
 
 def _leading(jobs: list[Job]) -> Job:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 import secrets
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import Any
@@ -72,13 +72,20 @@ class SceneKeeper:
     """`prepare` comes before each frame that Cycles renders, and `rendering` around it.
 
     `report` follows each frame, also a copy. `frames_in_request`: those left, with the next one.
+    `announce` sends the node a line at once.
     """
 
     def __init__(
-        self, order: SceneRequest, scene: Any, sequence: FrameSequence, costs: Costs
+        self,
+        order: SceneRequest,
+        scene: Any,
+        sequence: FrameSequence,
+        costs: Costs,
+        announce: Callable[[str], None],
     ) -> None:
         self.order = order
         self.frames_in_request = 0
+        self._announce = announce
         self._scene = scene
         self._sequence = sequence
         self._account = Account(costs)
@@ -96,6 +103,12 @@ class SceneKeeper:
     def is_check_due(self) -> bool:
         prepared = self._prepared
         return prepared is not None and is_check_due(len(prepared.unchecked), self._frames_ahead)
+
+    @property
+    def needs_check_in_request(self) -> bool:
+        """Whether frames are unchecked, and no further request is promised."""
+        prepared = self._prepared if self._sequence.keeps_scene else None
+        return prepared is not None and bool(prepared.unchecked) and not self.order["frames_ahead"]
 
     @property
     def interruptions(self) -> int:
@@ -175,6 +188,7 @@ class SceneKeeper:
         if prepared is None or not prepared.unchecked:
             await self._sequence.drop_scene()
             return
+        self._announce(lines.CHECKS_SCENE)
         await self._sequence.close()
         with temporary_folder() as kept, temporary_folder() as new:
             try:

@@ -52,6 +52,11 @@ class Batch:
         self._real_output.write(last_line.encode())
         self._real_output.flush()
 
+    @property
+    def is_stopped(self) -> bool:
+        """Whether the node has asked to end the batch."""
+        return not self._request["batch_limit_s"]
+
     def has_time_for(self, seconds: float) -> bool:
         """Return whether something may begin that takes so long. The first frame has no limit."""
         if not self._has_frame:

@@ -64,6 +64,7 @@ class RenderSession:
         self._holds: HeldFrames | None = None
         self._passes: FramePasses | None = None
         self._keeper: SceneKeeper | None = None
+        self._batch: Batch | None = None
         self.is_steady = True  # the last request has prepared no scene that is kept
 
     @property
@@ -117,10 +118,25 @@ class RenderSession:
         holds = await self._holds_for(scene, sequence, request["holds"])
         await self._follow_scene_order(scene, sequence, request["kept_scene"])
         kept_scenes = sequence.kept_scenes
-        with batch or nullcontext(), timing, reporting_sequence_gaps(scene):
+        with self._in_batch(batch), timing, reporting_sequence_gaps(scene):
             rendered = await self._render_frames(scene, sequence, request, batch, holds)
         self.is_steady = sequence.kept_scenes == kept_scenes
         return rendered
+
+    @contextmanager
+    def _in_batch(self, batch: Batch | None) -> Iterator[None]:
+        self._batch = batch
+        try:
+            with batch or nullcontext():
+                yield
+        finally:
+            self._batch = None
+
+    def _announce(self, line: str) -> None:
+        """Print a line that the node gets at once, also in a batch."""
+        end_answer(line)
+        if self._batch is not None:
+            self._batch.pass_on()
 
     async def _open_file(self, request: RenderRequest) -> FrameSequence:
         """Return the frames that a request continues, after opening the file if that is needed."""
@@ -191,7 +207,7 @@ class RenderSession:
         if order is not None and (scene.render.engine == "CYCLES" or self._passes is not None):
             from ..kept_scene.keeper import SceneKeeper  # other engines keep their scene anyway
 
-            self._keeper = SceneKeeper(order, scene, sequence, self.costs)
+            self._keeper = SceneKeeper(order, scene, sequence, self.costs, self._announce)
 
     async def _begin_passes(
         self, scene: Any, sequence: FrameSequence, request: RenderRequest
@@ -255,7 +271,7 @@ class RenderSession:
         for done, frame in enumerate(frames):
             is_ready = not stays_open or sequence.is_ready_for(frame)
             extra_s = self._interruption_before(frames[done:], request, holds, is_ready=is_ready)
-            if batch is not None and not batch.has_time_for(frame_s + extra_s):
+            if batch is not None and not self._goes_on(batch, frame_s + extra_s):
                 break
             began_s = time.perf_counter()
             is_saved = holds is not None and await self._copy(sequence, frame, batch, holds)
@@ -287,6 +303,16 @@ class RenderSession:
         if batch is None:  # a frame may get its key after a later one
             _print_keys(holds, frames)
         return rendered
+
+    def _goes_on(self, batch: Batch, seconds: float) -> bool:
+        """Return whether a batch gets another frame: it has the time, or a check cannot wait."""
+        if batch.has_time_for(seconds):
+            return True
+        keeper = self._keeper
+        if batch.is_stopped or keeper is None or not keeper.needs_check_in_request:
+            return False
+        keeper.frames_in_request = 1  # other machines may take the frames that are left
+        return True
 
     def _interruption_before(
         self, left: list[int], request: RenderRequest, holds: HeldFrames | None, *, is_ready: bool

@@ -340,7 +340,10 @@ class TaskLogNotes(ManagerPart):
             case TaskChanged(key=key, status=status, previous=before) if (
                 before is not None and status is not TaskStatus.ACTIVE and status is not before
             ):
-                self._logs.append_buffered(key, log_note(f"{before} → {status}"))
+                # The next attempt replaces the activity, so only the log keeps the reason.
+                is_redone = before is TaskStatus.COMPLETED and event.activity
+                why = f": {event.activity}" if is_redone else ""
+                self._logs.append_buffered(key, log_note(f"{before} → {status}{why}"))
             case _:
                 pass
 

@@ -51,7 +51,7 @@ _PART_OF_TRACEBACK: Final = re.compile(
 _ROUTINE: Final = re.compile(
     f"{lines.FILE_IS_OPEN}|{lines.FILE_OPENS_AGAIN}|{lines.FRAME_BEGINS}|{lines.HOLDS}"
     f"|{lines.NO_HOLDS}|.*{lines.EVALUATES_END}"
-    f"|{lines.KEEPS_SCENE}|{lines.SCENE_NOT_KEPT}|{lines.DRAWS}"
+    f"|{lines.KEEPS_SCENE}|{lines.CHECKS_SCENE}|{lines.SCENE_NOT_KEPT}|{lines.DRAWS}"
     r"|Blender \d|Scene switch for render"
 )
 """Beginnings of lines that explain no failure."""

@@ -514,6 +514,8 @@ class BlenderRun:
             context.programs.missing_cards.add(card)
         if line == lines.KEEPS_SCENE:
             context.programs.keeps_scene.setdefault(context.job_id, True)
+        elif line == lines.CHECKS_SCENE:
+            context.begin_scene_check()
 
     async def _handle_issue(self, issue: output_parser.BlenderIssue) -> None:
         context = self._context

@@ -170,6 +170,9 @@ class CommandContext:
     def repeat_steps(self) -> None:
         """Note that the command begins anew: the steps that it has reported will come again."""
 
+    def begin_scene_check(self) -> None:
+        """Note that Blender checks its kept scene, which takes as long as preparing it."""
+
     async def step(self) -> None:
         """Report a unit of progress."""
 

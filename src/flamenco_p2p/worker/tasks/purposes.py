@@ -203,10 +203,17 @@ class Batch(Purpose, CommandContext):
             self._show_finished()
         following = self._task.batch[len(self._finished) - 1 :]
         self._begin_frame(following[0] if following else None)
+        self._limit_frame(asyncio.get_running_loop().time() + LONG_FRAME_S)
+
+    def _limit_frame(self, until_s: float | None) -> None:
         if self._is_rendering and not self.is_ending and not self._limit.expired():
-            self._limit.reschedule(asyncio.get_running_loop().time() + LONG_FRAME_S)
+            self._limit.reschedule(until_s)
 
     # --- Methods that the command calls.
+
+    def begin_scene_check(self) -> None:
+        """Lift the present frame's time limit, as the frames before it need its check."""
+        self._limit_frame(None)
 
     async def log(self, line: str) -> None:
         # Lines that come after the batch's last frame belong to no task, and are dropped.
