@@ -218,10 +218,13 @@ def test_cancelling_a_warning_leaves_the_plans_for_the_next_queue_alone(
 
 
 def test_a_machine_that_cannot_be_reached_is_not_called_off(start: Start, tmp_path: Path) -> None:
+    def is_bens_vote(node: Any) -> bool:
+        return (node["name"], node["role"]) == ("ben", "voter")
+
     anna = start("anna")
     joins = {"solo": False, "discovery": False, "join": (anna.api.address,)}
     with Machine(tmp_path / "ben", name="ben", when_done="sleep", **joins):
-        eventually(lambda: any(one["role"] == "voter" for one in anna.cluster()["nodes"]))
+        eventually(lambda: any(map(is_bens_vote, anna.cluster()["nodes"])))
     eventually(lambda: "ben is not connected (" in anna.run("when-done").output)
     assert "ben is not connected, so its choice stays" in anna.run("when-done", "--cancel").output
 

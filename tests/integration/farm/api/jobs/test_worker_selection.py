@@ -152,9 +152,7 @@ def test_the_time_of_a_mass_deletion_is_rounded_up_to_a_second(own_farm: Farm) -
     job = own_farm.submit()["id"]
     own_farm.set_job(job, "canceled").says(204)
     changed = datetime.fromisoformat(own_farm.job(job)["updated"])
-    begun = changed.replace(microsecond=0)
-    if begun == changed:
-        begun -= timedelta(milliseconds=1)
+    begun = (changed - timedelta(milliseconds=1)).replace(microsecond=0)
     delete_until(own_farm, begun.isoformat(), 416)
     delete_until(own_farm, (begun + timedelta(microseconds=1)).isoformat())
 
