@@ -52,10 +52,10 @@ def test_every_door_is_closed_from_the_first_moment_until_the_network_is_trusted
     assert travel.first_status() == 401
     check_every_door(travel)
     travel.studio.wait_one_farm([laptop])
-    assert " home`" in laptop.run("status")
+    assert " home eth0`" in laptop.run("status")
     laptop.run("home")
     assert travel.first_status() == 200
-    assert " home`" not in laptop.run("status")
+    assert " home eth0`" not in laptop.run("status")
 
 
 def test_a_guests_stream_ends_in_the_cafe_and_the_farm_is_open_again_at_home(
