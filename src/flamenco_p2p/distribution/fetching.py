@@ -12,6 +12,7 @@ import re
 import tarfile
 import zipfile
 from collections.abc import Iterator
+from compression import zstd
 from contextlib import suppress
 from functools import cache
 from typing import Final, NamedTuple
@@ -183,11 +184,8 @@ def unzipped(content: bytes) -> Files:
 
 def conda_files(content: bytes) -> Files:
     """Return the files of a package; a link becomes a copy."""
-    import zstandard
-
     (packed,) = (one for name, one in unzipped(content).items() if name.startswith("pkg-"))
-    plain = zstandard.ZstdDecompressor().stream_reader(packed).read()
-    with tarfile.open(fileobj=io.BytesIO(plain), encoding="utf-8") as archive:
+    with tarfile.open(fileobj=io.BytesIO(zstd.decompress(packed)), encoding="utf-8") as archive:
         files = {}
         for entry in archive.getmembers():
             with suppress(KeyError):  # a link to a file of another package

@@ -74,6 +74,7 @@ class OwnResults:
     def __init__(self, feedback: list[Feedback]) -> None:
         self._feedback = feedback
         self._folder = tempfile.TemporaryDirectory(dir=bpy.app.tempdir, ignore_cleanup_errors=True)
+        self._places: dict[Any, Path] = {}
         for number, image in enumerate({one.image for one in feedback}):
             named = Path(bpy.path.abspath(image.filepath))
             (folder := Path(self._folder.name, str(number))).mkdir()
@@ -81,7 +82,7 @@ class OwnResults:
             for file in named.parent.glob(f"*{named.suffix}"):
                 if file.name.startswith(start):
                     link_or_copy(str(file), str(folder / file.name))
-            image.filepath = str(folder / named.name)
+            image.filepath, self._places[image] = str(folder / named.name), folder
 
     def keeping(self) -> AbstractContextManager[None]:
         """Return a context in which each frame's files are copied, before staging moves them."""
@@ -90,7 +91,8 @@ class OwnResults:
     def _keep(self, scene: Any) -> None:
         frame = scene.frame_current
         for image, node, number in self._feedback:
-            target = Path(picture_path(image, frame))
+            # A script may lead the image back into the artist's folder, where nothing may change.
+            target = self._places[image] / Path(picture_path(image, frame)).name
             if node is None:
                 saved = Path(real_property(scene.render, "frame_path")(frame=frame))
             else:
