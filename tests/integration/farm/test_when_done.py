@@ -21,6 +21,7 @@ from blender_addon.core.find_node import Node
 from flamenco_p2p import clock
 from flamenco_p2p.cli.program import program
 from flamenco_p2p.config import load_config
+from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.features.power import machine, service
 from flamenco_p2p.presence import sensor
@@ -259,6 +260,19 @@ def test_a_choice_holds_for_a_job_that_arrives_while_the_machine_decides(
     monkeypatch.setattr(anna.farm.power, "_submission_reason", submit_meanwhile)
     anna.api.set_job(first, "paused").says(204)
     eventually(lambda: jobs)
+    anna.rounds()
+    assert anna.farm.power.plan.once == "stay-on"
+
+
+def test_a_choice_holds_while_the_last_job_of_a_set_is_stored_but_not_yet_announced(
+    start: Start, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna, chair = start("anna", worker=True), {"id": str(uuid4()), "name": "chair", "size": 2}
+    anna.run("when-done", "stay-on")
+    anna.render(set=chair | {"labels": {"camera": "A"}})
+    eventually(lambda: not anna.farm.power._has_work())
+    monkeypatch.setattr(EventBus, "publish", lambda *_: None)
+    anna.api.made_to_measure(ECHO, set=chair | {"labels": {"camera": "B"}}, **LATER)
     anna.rounds()
     assert anna.farm.power.plan.once == "stay-on"
 

@@ -282,8 +282,7 @@ class PowerService:
         """Paused and failed jobs wait for a person, and so do the jobs that only follow them."""
         state = self._farm.live_state
         for job in state.jobs.values():
-            is_open = job_state(job, 0) is JobState.WAITING and not job.is_deleted
-            if is_open and not state.waiting_jobs.unmet_dependencies(job):
+            if _is_open(job) and not state.waiting_jobs.unmet_dependencies(job):
                 yield job
 
     def _must_go_last(self) -> bool:
@@ -301,9 +300,11 @@ class PowerService:
         return nodes.pop(self._node), [*nodes.values()]
 
     async def _submission_reason(self) -> str:
-        if self._is_submitting():
-            return "a job is being submitted"
         sets = await Lists(self._cluster.reads).sets_changed_since(clock.now_ms() - ARRIVAL_MS)
+        # The tables show a new job a moment before the live state hears of it.
+        waiting = {job.id for jobs in sets for job in jobs if _is_open(job)}
+        if self._is_submitting() or waiting - self._farm.live_state.jobs.keys():
+            return "a job is being submitted"
         return rules.set_reason(sets, clock.now_ms())
 
     async def _farm_reason(self) -> str:
@@ -339,3 +340,7 @@ class PowerService:
             self._machine = module.Machine()
             self._tasks.create_task(self._machine.keep_awake.run())
         return self._machine
+
+
+def _is_open(job: Job) -> bool:
+    return job_state(job, 0) is JobState.WAITING and not job.is_deleted
