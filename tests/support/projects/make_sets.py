@@ -107,6 +107,15 @@ clear.forgets_frames = True
 bpy.app.handlers.frame_change_post.append(clear)
 """
 
+SETS_THE_PATH = """
+import bpy
+
+def lead_back(*_):
+    bpy.data.images["earlier"].filepath = "//alone/0001.png"
+
+bpy.app.handlers.frame_change_pre.append(lead_back)
+"""
+
 READS_FRAMES = """
 import bpy, os
 
@@ -278,6 +287,10 @@ def trails(path="//alone/passes/graded0001.png"):
 
 def echo():
     trails("//alone/0001.png")
+
+
+def leading_back():
+    add_text(SETS_THE_PATH)
 
 
 def sparks():

@@ -115,6 +115,16 @@ async def test_earlier_frames_that_are_only_rehearsed_leave_no_files(
     assert shot.files() == {name: one for name, one in expected.items() if int(name[-8:-4]) > 2}
 
 
+async def test_a_script_cannot_lead_the_compositors_earlier_frames_over_an_artists_file(
+    shot: SharedShot,
+) -> None:
+    shot.make("echo leading_back")
+    painted = {name: shot.paint(name) for name in ("0001.png", "0002.png")}
+    await shot.render("2")
+    assert shot.files()["0001.png"] == painted["0001.png"]  # it is only rehearsed
+    assert painted["0002.png"] in shot.files().values()
+
+
 @EACH_WAY
 async def test_scripts_find_their_frame_and_all_earlier_ones(
     shot: SharedShot, more: tuple[str, ...]
