@@ -193,7 +193,7 @@ def mark_changed(*_):
 
 
 def current_profile():
-    """Describe for the node which add-ons and which colour configuration the scene needs."""
+    """Describe for the node the add-ons, colours and texture cache that the scene needs."""
     allowed = copied_addons()
     addons = [one | {"copy": one["module"] in allowed} for one in used_addons()]
     # Since 5.3, Blender also sets `OCIO` for a project's colour configuration. The node reads a
@@ -202,7 +202,8 @@ def current_profile():
     source = getattr(settings, "ocio_config_source", "OCIO")
     colours = chosen_colours(os.environ, bpy.app.version[:2]) if source.endswith("OCIO") else ""
     context = colour_context(colours or getattr(settings, "ocio_config_path", ""), os.environ)
-    return {"colours": colours, "colour_context": context, "addons": addons}
+    cache = getattr(bpy.context.preferences.filepaths, "texture_cache_directory", "")
+    return {"colours": colours, "colour_context": context, "addons": addons, "texture_cache": cache}
 
 
 def whole_folders():

@@ -31,11 +31,11 @@ def prepare_blender(checkout: str) -> None:
     scene_settings.prepare_blender(checkout)
 
 
-def prepare_scenes(shown_file: str, checkout: str, *, has_output: bool) -> None:
+def prepare_scenes(shown_file: str, checkout: str, cache: str = "", *, has_output: bool) -> None:
     """Prepare the scenes of the open file for a render."""
     from .rendering import scene_settings
 
-    scene_settings.prepare_scenes(shown_file, checkout, has_output=has_output)
+    scene_settings.prepare_scenes(shown_file, checkout, cache, has_output=has_output)
 
 
 def set_format(name: str) -> None:
@@ -156,11 +156,11 @@ def answer_questions(answer_path: str) -> None:
     scene_questions.answer_questions(answer_path)
 
 
-def write_used_addons(answer_path: str) -> None:
-    """List the add-ons that the scene uses. Blender must have the artist's preferences."""
+def write_profile(answer_path: str) -> None:
+    """Name the scene's add-ons and texture cache. Blender must have the artist's preferences."""
     from .submission import scene_questions
 
-    scene_questions.write_used_addons(answer_path)
+    scene_questions.write_profile(answer_path)
 
 
 def write_shot_keys(request_path: str) -> None:

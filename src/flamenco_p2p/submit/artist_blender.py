@@ -1,7 +1,7 @@
 """Find the add-ons and colour configuration that a scene needs, for submissions from a terminal.
 
-To find the add-ons, a second Blender opens the scene with the artist's preferences. That takes
-time, so it is skipped if Blender has neither saved preferences nor added scripts.
+To find the add-ons and the texture cache, a second Blender opens the scene with the artist's
+preferences. That takes time, so it is skipped without saved preferences or added scripts.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ from flamenco_p2p.in_blender.loader import call_arguments
 from flamenco_p2p.submit.blend.paths import project_colours, project_of
 from flamenco_p2p.submit.job_settings import running_blender
 from flamenco_p2p.system.process_activity import idle_timeout
-from flamenco_p2p.wire.submissions import BlenderProfile, UsedAddon
+from flamenco_p2p.wire.submissions import BlenderProfile
 
 _IDLE_S: Final = 60.0
 _FOLDERS: Final = {
@@ -44,7 +44,8 @@ async def find_profile(
     profile = await asyncio.to_thread(artists_colours, blendfile, saved_by)
     if not blender or not await asyncio.to_thread(_may_have_addons, Path(blender[0])):
         return profile
-    return structs.replace(profile, addons=await _ask(blender, blendfile))
+    found = await _ask(blender, blendfile)
+    return structs.replace(profile, addons=found.addons, texture_cache=found.texture_cache)
 
 
 def artists_colours(blendfile: str | Path, series: tuple[int, ...]) -> BlenderProfile:
@@ -89,12 +90,12 @@ def _versioned_folders() -> list[Path]:
     return [Path(resources)] if resources else list(home.glob("*.*"))
 
 
-async def _ask(blender: Sequence[str], blendfile: Path) -> tuple[UsedAddon, ...]:
+async def _ask(blender: Sequence[str], blendfile: Path) -> BlenderProfile:
     argv = [*blender, "-b", str(blendfile)]
     try:
         async with temporary_folder() as folder:
             answer = folder / "answer.json"
-            argv += call_arguments(calls.write_used_addons, str(answer))
+            argv += call_arguments(calls.write_profile, str(answer))
             async with (
                 running_blender(argv, folder / "log.txt") as process,
                 idle_timeout(_IDLE_S) as watch,
@@ -102,6 +103,6 @@ async def _ask(blender: Sequence[str], blendfile: Path) -> tuple[UsedAddon, ...]
                 watch(process.pid)
                 await process.wait()
             found = await asyncio.to_thread(answer.read_bytes)
-            return msgspec.json.decode(found, type=tuple[UsedAddon, ...])
+            return msgspec.json.decode(found, type=BlenderProfile)
     except Refused, OSError, TimeoutError, msgspec.DecodeError:
-        return ()
+        return BlenderProfile()

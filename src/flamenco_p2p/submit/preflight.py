@@ -14,15 +14,18 @@ import msgspec
 from flamenco_p2p.common.errors import Refused, TemporarilyUnavailable
 from flamenco_p2p.common.machine.own_folders import delete_tree
 from flamenco_p2p.common.notices import warnings
+from flamenco_p2p.farm.devices import CYCLES
 from flamenco_p2p.files.blend_file import check_blend_file
 from flamenco_p2p.files.folders import temporary_folder
 from flamenco_p2p.rules.files.transfer_mode import (
     IMAGE_REASON,
     TransferChoice,
     choose_transfer_mode,
+    is_inside,
 )
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.submit import problems
+from flamenco_p2p.submit.blend.paths import project_of
 from flamenco_p2p.submit.blend.scan import scan_blend
 from flamenco_p2p.submit.blend.scan_messages import ScanResult
 from flamenco_p2p.submit.blend.searches import read_names
@@ -64,6 +67,7 @@ async def preflight(request: wire.PreflightWanted, context: SubmissionContext) -
         whole_folders=absolute_whole_folders(request),
         awaited=await context.awaited_jobs(request.after if choice.mode == "peer" else ()),
         overridden=[*request.override_paths],
+        texture_cache=request.profile.texture_cache,
     )
     scan, reads = await run(), {}
     if request.in_set:
@@ -75,7 +79,7 @@ async def preflight(request: wire.PreflightWanted, context: SubmissionContext) -
     async with temporary_folder(context.folder) as folder:
         await complete_scan(
             scan, path, request.output, request.profile, folder, copies_files=copies_files,
-            paths_differ=context.shared_paths_differ(),
+            paths_differ=context.shared_paths_differ(), shared=shared,
         )  # fmt: skip
     if copies_files:
         try:
@@ -132,7 +136,7 @@ def _is_image(request: wire.SubmissionWanted) -> bool:
 
 async def complete_scan(
     scan: ScanResult, blendfile: Path, output: str, profile: wire.BlenderProfile, folder: Path, *,
-    copies_files: bool, paths_differ: bool,
+    copies_files: bool, paths_differ: bool, shared: Sequence[str] = (),
 ) -> None:  # fmt: skip
     """Add to a scan the output folder's problems, and the artist's add-ons and colour settings."""
     if output and (problem := await drives.run(output, output_folder_problem, output)):
@@ -140,6 +144,9 @@ async def complete_scan(
         scan.problems.append(msgspec.structs.replace(problem, blocks=copies_files))
     if not copies_files:
         scan.problems += profile_problems(profile, copies_files=False)
+        if cache := _unshared_cache(scan, blendfile, profile, shared, paths_differ=paths_differ):
+            blocks = CYCLES in scan.device.features
+            scan.problems.append(problems.problem(warnings.TEXTURE_CACHE, cache, blocks=blocks))
         if paths_differ:  # Absolute paths are rewritten only in copies, never in a shared folder.
             unedited = (os.fsdecode(file.path) for file in scan.files if file.edits)
             scan.problems += (
@@ -152,6 +159,18 @@ async def complete_scan(
     scan.problems = [one for one in scan.problems if not is_solved_by_addons(one, profile)]
     scan.problems += found.problems
     scan.device = msgspec.structs.replace(scan.device, platform=found.platform)
+
+
+def _unshared_cache(
+    scan: ScanResult, blendfile: Path, profile: wire.BlenderProfile, shared: Sequence[str], *,
+    paths_differ: bool,
+) -> str:  # fmt: skip
+    """Return the folder of needed cached textures that other machines cannot find, or ""."""
+    cache, chosen = os.fsdecode(scan.chosen_cache), profile.texture_cache
+    if not (Path(chosen).anchor or chosen.startswith("//")):
+        return ""  # It lies beside the images.
+    folders = (*shared, project_of(blendfile.as_posix()))
+    return cache if paths_differ or not any(is_inside(cache, one) for one in folders) else ""
 
 
 def output_folder_problem(folder: str) -> wire.Problem | None:

@@ -22,7 +22,6 @@ from flamenco_p2p.system.errors import file_error_text
 from flamenco_p2p.wire import submissions as wire
 
 _BUILT_IN: Final = "ocio://"
-_ARCHIVE: Final = ".ocioz"
 _LEFT_OUT: Final = frozenset({"__pycache__", ".git", ".svn", ".mypy_cache", ".DS_Store"})
 _PROGRAMS: Final = (".so", ".pyd", ".dll", ".dylib", ".exe")
 
@@ -76,8 +75,7 @@ def colour_sources(profile: wire.BlenderProfile) -> list[NeededFile]:
         return []
     path = Path(profile.colours)
     try:
-        is_archive = path.suffix.lower() == _ARCHIVE
-        tables = {} if is_archive else read_colour_config(path, profile.colour_context).files
+        tables = read_colour_config(path, profile.colour_context).files
         return [NeededFile.of(one, "") for one in (path, *tables.values())]
     except OSError:
         return []
@@ -132,13 +130,8 @@ def _add_colours(found: ProfileFiles, profile: wire.BlenderProfile, folder: Path
     config = profile.colours
     if not config or config.startswith(_BUILT_IN):
         return config
-    path, place = Path(config), wire.COLOURS
     try:
-        if path.suffix.lower() == _ARCHIVE:  # An archive contains its lookup tables.
-            place = str(Path(wire.COLOURS).with_suffix(_ARCHIVE).as_posix())
-            _add(found, {place: path})
-            return place
-        copy = read_colour_config(path, profile.colour_context)
+        copy = read_colour_config(Path(config), profile.colour_context, folder)
         edited = folder / "config.ocio"
         edited.write_bytes(copy.text)
         beside = wire.COLOURS.rpartition("/")[0]
@@ -153,7 +146,7 @@ def _add_colours(found: ProfileFiles, profile: wire.BlenderProfile, folder: Path
             )
         )
         return ""
-    return place
+    return wire.COLOURS
 
 
 def _add(found: ProfileFiles, files: Mapping[str, Path]) -> None:

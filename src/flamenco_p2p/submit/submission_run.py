@@ -7,6 +7,7 @@ In a node, `submissions` runs this. On a machine without a node, the command run
 import asyncio
 import logging
 import math
+import os
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass
@@ -41,6 +42,7 @@ from flamenco_p2p.rules.frames.frame_ranges import count_frames, format_frames, 
 from flamenco_p2p.rules.frames.kept import with_task_for_each_frame
 from flamenco_p2p.rules.frames.raw_passes import pass_sources
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, with_overridden_engine
+from flamenco_p2p.rules.jobs.worker_commands import TEXTURE_CACHE_SETTING
 from flamenco_p2p.rules.released_sentences import warning_sentence
 from flamenco_p2p.submit import added_files, job_sources, preflight, problems
 from flamenco_p2p.submit.blend.scan import scan_blend
@@ -397,14 +399,16 @@ class SubmissionRun:
         early = None if preparation is None else await preparation
         whole_folders = preflight.absolute_whole_folders(self._request)
         overridden = list(overridden_paths(overrides_of(job), path).values())
+        cache = self._request.profile.texture_cache
         fits = (
             early is not None
-            and not (awaited or overridden)
+            and not (awaited or overridden or cache)
             and await drives.run(path, early.fits, [*more, *whole_folders], shared, scene)
         )
         run = partial(
             scan_blend, path, self._context.folder, more=more, shared=shared, scene=scene,
             whole_folders=whole_folders, awaited=awaited, overridden=overridden,
+            texture_cache=cache,
         )  # fmt: skip
         scan = await scan_for_job(job, run, early.result if early and fits else None)
         if not awaited_ids(job):
@@ -415,6 +419,9 @@ class SubmissionRun:
             job["overrides"] = overrides_of(job) | accepted
             scan.problems = unsolved_problems(scan, accepted)
         self._scan_result = scan
+        if shared is not None and scan.chosen_cache:
+            portable = cache if Path(cache).anchor else cache.replace(os.sep, "/")
+            job["settings"][TEXTURE_CACHE_SETTING] = portable
         if wait_for_whole_jobs(job, scan.other_frames, is_shared=shared is not None):
             scan.problems.append(problems.problem(warnings.AWAITS_ALL))
         if scan.awaited:
@@ -423,6 +430,7 @@ class SubmissionRun:
         await preflight.complete_scan(
             scan, path, self._output, self._request.profile, self._folder,
             copies_files=shared is None, paths_differ=self._context.shared_paths_differ(),
+            shared=shared or (),
         )  # fmt: skip
         if scan.blocking_problems and not self._request.missing_ok:
             first, *others = scan.blocking_problems

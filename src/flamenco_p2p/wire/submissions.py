@@ -43,11 +43,13 @@ class BlenderProfile(Struct, frozen=True, kw_only=True, omit_defaults=True):
     `colours`: the OCIO configuration: a path on the artist's machine or in the job's files, or the
     name of one that is built into Blender; "" for Blender's usual one. `colour_context`: the names
     and values of the artist's environment variables that the configuration mentions.
+    `texture_cache`: the folder for Cycles' texture cache, as Blender's preferences have it.
     """
 
     colours: str = ""
     colour_context: tuple[tuple[str, str], ...] = ()
     addons: tuple[UsedAddon, ...] = ()
+    texture_cache: str = ""
 
 
 class PreflightWanted(Struct, frozen=True, kw_only=True):

@@ -69,6 +69,13 @@ def test_a_missing_colour_configuration_is_named(tmp_path: Path) -> None:
     assert problem.blocks
 
 
+def test_a_damaged_archive_of_colours_is_named(tmp_path: Path) -> None:
+    (config := tmp_path / "show.ocioz").write_text("junk")
+    (problem,) = profile_files(BlenderProfile(colours=str(config)), tmp_path).problems
+    assert "is damaged" in problem.sentence
+    assert problem.blocks
+
+
 def test_a_colour_configuration_of_blender_is_named_only(tmp_path: Path) -> None:
     (path,) = files(BlenderProfile(colours="ocio://default"), tmp_path).values()
     assert msgspec.json.decode(path.read_bytes()) == {"colours": "ocio://default"}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import os
 import re
@@ -35,10 +36,37 @@ def chosen_colours(environ: Mapping[str, str], series: tuple[int, ...]) -> str:
     return "" if os.path.isdir(folder / "scripts/modules/bpy") and not is_other else named  # noqa: PTH112 -- this raises no errors
 
 
+def is_colour_archive(config: Path) -> bool:
+    return config.suffix.lower() == ".ocioz"
+
+
+def read_colours(config: Path, member: str = "config.ocio") -> bytes:
+    """Return a colour configuration, or a file in it if it is an archive. Raises `OSError`."""
+    if not is_colour_archive(config):
+        return config.read_bytes()
+    import zipfile  # few people need it
+
+    try:
+        with zipfile.ZipFile(config) as archive:
+            names = {_in_archive(name): name for name in archive.namelist()}
+            if (name := names.get(_in_archive(member))) is not None:
+                return archive.read(name)
+    except OSError:
+        raise
+    except Exception as error:  # a damaged archive can raise anything
+        raise OSError(errno.EINVAL, "The archive is damaged") from error
+    raise FileNotFoundError(errno.ENOENT, f"The archive has no {member}")
+
+
+def _in_archive(name: str) -> str:
+    """Return the same text for all names that OpenColorIO takes for the same."""
+    return os.path.normpath(name.replace("\\", "/")).lower()
+
+
 def colour_context(config: str, environ: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     """Return the variables that a colour configuration mentions, with their values."""
     try:
-        words = re.findall(r"[$%]\{?(\w+)", Path(config).read_text("utf-8", "replace"))
+        words = re.findall(r"[$%]\{?(\w+)", read_colours(Path(config)).decode("utf-8", "replace"))
     except (OSError, ValueError):
         return ()
     # A name need not end with its word: `$SHOT_grade.cube` may mean the variable `SHOT`.

@@ -101,6 +101,11 @@ TOO_MANY = _blocks("large", "too-many", "A folder has too many files",
     "A setting of the job names the folder “{path}”, which has more than {most:,} files.",
     "Choose a folder with only the files that the job needs.")
 NO_ROOM = _blocks("room", "no-room", "There is no room for the files", "{why}", "{remedy}")
+TEXTURE_CACHE = _informs("unshared", "texture-cache", "Other machines lack the texture cache",
+    "Other machines cannot use the texture cache “{path}”, so Cycles' textures would look "
+    "different there.",
+    "Have the job's files copied (--way peer), or empty the texture cache's path in Blender's "
+    "preferences.")
 ADDON = _lasts("addon", "addon", "Other machines may lack an add-on", _ADDON,
     "Submit the job with its add-ons, or install it on the machines.")
 ADDON_TO_INSTALL = _lasts("addon", "addon-to-install", "Other machines may lack an add-on", _ADDON,

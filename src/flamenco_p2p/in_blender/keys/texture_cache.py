@@ -23,7 +23,7 @@ def cached_files(image: Path) -> list[str]:
     """Return the names of the cached files that Cycles accepts: those with their image's time."""
     chosen = bpy.context.preferences.filepaths.texture_cache_directory or CACHE_FOLDER
     names = set()
-    for folder in {image.parent / chosen, image.parent / CACHE_FOLDER}:
+    for folder in {image.parent / bpy.path.abspath(chosen), image.parent / CACHE_FOLDER}:
         if folder.is_dir() and image.is_file():
             found = _files_by_image(folder, folder.stat().st_mtime_ns).get(image.name, ())
             names |= {path.name for path in found if _saved_s(path) == _saved_s(image)}

@@ -46,19 +46,23 @@ def prepare_blender(checkout: str = "") -> None:
     watched_files().reads.before_opening(checkout)
 
 
-def prepare_scenes(shown_file: str, checkout: str, *, has_output: bool = False) -> None:
+def prepare_scenes(
+    shown_file: str, checkout: str, texture_cache: str = "", *, has_output: bool = False
+) -> None:
     """Prepare all scenes for rendering from the command line.
 
     `shown_file` is the text that frames show as the .blend's name if the artist wants it there, as
     the real path on this machine means nothing to people. `checkout` is the folder with the job's
-    copied files, or "" if they are shared. `has_output` says that the job names a path for its
-    frames.
+    copied files, or "" if they are shared; then the artist's `texture_cache` replaces that of this
+    machine's preferences. `has_output` says that the job names a path for its frames.
     """
     watched_files().after_opening(bpy.data.filepath)
     watched_files().reads.look_at_data()
     bpy.app.driver_namespace[HELD_OVERRIDES] = {}
-    if checkout and hasattr(bpy.context.preferences.filepaths, "texture_cache_directory"):
-        _use_own_texture_cache(checkout)
+    if hasattr(folders := bpy.context.preferences.filepaths, "texture_cache_directory"):
+        folders.texture_cache_directory = texture_cache
+        if checkout:
+            _use_own_texture_cache(checkout)
     if shown_file == f"File {bpy.data.filepath}":  # as in a shared folder
         shown_file = ""
     for scene in bpy.data.scenes:

@@ -194,8 +194,10 @@ def _evaluate(request: SettingsQuestion) -> SceneAnswer:
     return SceneAnswer(values, errors, wrong_overrides, summary, refusal)
 
 
-def write_used_addons(answer_path: str) -> None:
-    """List the add-ons that the scene uses, unless Blender could not open the file; then end."""
+def write_profile(answer_path: str) -> None:
+    """Name the scene's add-ons and texture cache, unless Blender could not open it; then end."""
     if bpy.data.filepath:
-        Path(answer_path).write_text(json.dumps(used_addons()), encoding="utf-8")
+        cache = getattr(bpy.context.preferences.filepaths, "texture_cache_directory", "")
+        profile = {"addons": used_addons(), "texture_cache": cache}
+        Path(answer_path).write_text(json.dumps(profile), encoding="utf-8")
     os._exit(0)  # Blender would first free its memory

@@ -38,7 +38,7 @@ from flamenco_p2p.rules.jobs.worker_commands import (
     commands_for_worker,
     has_braces_in_path,
     makes_video,
-    with_colours,
+    with_surroundings,
 )
 from flamenco_p2p.rules.plan.runs import BlenderId
 from flamenco_p2p.store.reads.farm import RejectionReason
@@ -271,7 +271,7 @@ class Dispatch(ManagerPart):
             add_frames = partial(add_rendered_frames, assignment.role, commands, settings=settings)
             commands = await self._reads.from_dependency_commands(assignment.task, add_frames)
         if assignment.checkout is None and (job := self._live_state.jobs.get(assignment.task.job)):
-            commands = with_colours(commands, job.spec.settings)
+            commands = with_surroundings(commands, job.spec.settings)
         variables = self._settings.variables
         job = await self._reads.job(assignment.task.job) if has_braces_in_path(commands) else None
         name = "" if job is None else job.spec.name

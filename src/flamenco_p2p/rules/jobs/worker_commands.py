@@ -32,6 +32,9 @@ SCRIPT_PARAMETER: Final = "overrides"
 PROBE_PARAMETER: Final = "probeSamples"
 # This flag keeps a machine's own colour configuration from a job in a shared folder.
 USUAL_COLOURS_PARAMETER: Final = "usualColours"
+# A job in a shared folder names its artist's texture cache in this setting, if it needs that one.
+TEXTURE_CACHE_SETTING: Final = "texture_cache"
+TEXTURE_CACHE_PARAMETER: Final = "textureCache"
 _CHOSEN_SCENE: Final = "bpy.context.window.scene = "
 
 VIDEO_COMMAND: Final = "frames-to-video"
@@ -70,15 +73,20 @@ def commands_for_worker(
     return msgspec.json.encode(changed)
 
 
-def with_colours(commands: bytes, settings: bytes) -> bytes:
-    """Mark Blender's commands if a job's settings show that it has no colour configuration."""
-    view = msgspec.json.decode(settings).get("view_settings")
-    if not isinstance(view, str) or OWN_COLOURS_KEY in view:
+def with_surroundings(commands: bytes, settings: bytes) -> bytes:
+    """Tell Blender's commands what a job's settings show of its colours and its texture cache."""
+    values = msgspec.json.decode(settings)
+    added: dict[str, object] = {}
+    if isinstance(view := values.get("view_settings"), str) and OWN_COLOURS_KEY not in view:
+        added[USUAL_COLOURS_PARAMETER] = True
+    if isinstance(cache := values.get(TEXTURE_CACHE_SETTING), str):
+        added[TEXTURE_CACHE_PARAMETER] = cache
+    if not added:
         return commands
     parsed = msgspec.json.decode(commands)
     for one in parsed:
         if one["name"] in ("blender-render", VIDEO_COMMAND) and isinstance(one["parameters"], dict):
-            one["parameters"][USUAL_COLOURS_PARAMETER] = True
+            one["parameters"] |= added
     return msgspec.json.encode(parsed)
 
 

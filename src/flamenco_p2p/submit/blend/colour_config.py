@@ -3,10 +3,13 @@
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from msgspec import Struct
+
+from flamenco_p2p.common.machine.blender_variables import is_colour_archive, read_colours
 
 _TABLES: Final = "tables"
 _SEARCH_PATH: Final = re.compile(
@@ -24,24 +27,37 @@ class ColourConfig(Struct, frozen=True):
     files: Mapping[str, Path]  # This maps each lookup table's new path to its original file.
 
 
-def read_colour_config(config: Path, context: Iterable[tuple[str, str]] = ()) -> ColourConfig:
+def read_colour_config(
+    config: Path, context: Iterable[tuple[str, str]] = (), scratch: Path | None = None
+) -> ColourConfig:
     """Read a configuration, and rewrite it to find all tables in one folder beside it.
 
     Its variables are replaced by their values in `context`, or else by its own defaults.
     A table that does not exist is left out: Blender complains about it if the scene needs it.
+    The tables of an archive are unpacked into `scratch`; without it, they are left out.
     Raises `OSError`. Blocks.
     """
-    text = config.read_bytes().decode("utf-8", "surrogateescape").replace("\r\n", "\n")
+    text = read_colours(config).decode("utf-8", "surrogateescape").replace("\r\n", "\n")
     values = _variables(text, dict(context))
-    folders = [config.parent / _expand(one, values) for one in [*_search_path(text)] or [""]]
+    folders = [Path(_expand(one, values)) for one in [*_search_path(text)] or [""]]
     places: dict[str, str] = {}
     files: dict[str, Path] = {}
+
+    def find(table: Path) -> Path | None:
+        if not is_colour_archive(config):
+            return path if (path := config.parent / table).is_file() else None
+        if scratch is not None:
+            with suppress(FileNotFoundError):
+                path = scratch / f"table-{len(places)}{table.suffix}"
+                path.write_bytes(read_colours(config, str(table)))
+                return path
+        return None
 
     def move(match: re.Match[str]) -> str:
         written = (match["double"] or match["single"] or match["plain"]).strip()
         name = _expand(written, values)
         if name not in places:
-            found = next((one for folder in folders if (one := folder / name).is_file()), None)
+            found = next(filter(None, (find(folder / name) for folder in folders)), None)
             if found is None:
                 quoted = json.dumps(name, ensure_ascii=False)
                 return match[0] if name == written else match["key"] + quoted

@@ -29,7 +29,7 @@ from flamenco_p2p.rules.files.file_names import TILE_MARKS
 from flamenco_p2p.rules.graphs import reachable
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.submit import problems
-from flamenco_p2p.submit.blend import file_finder, paths, scene_checks
+from flamenco_p2p.submit.blend import cached_textures, file_finder, paths, scene_checks
 from flamenco_p2p.submit.blend.awaited_paths import AwaitedPaths, same_frame_paths
 from flamenco_p2p.submit.blend.data_blocks import (
     Blend,
@@ -61,18 +61,23 @@ class ResolvedReference(NamedTuple):
     relative_to: str  # A relative path starts from this .blend, usually the file that contains it.
 
 
+def _colour_space(image: DataBlock) -> bytes:
+    return bytes(image.head.get((b"colorspace_settings", b"name"), b""))
+
+
 class DependencyTracer:
     """Finds the files that a .blend needs. All paths are absolute, with forward slashes.
 
     `scene` names the scene to render; "" is the active scene, and None means that nothing is
     rendered. `whole_folders` are copied with everything in them. `awaited` are the jobs whose
-    results the scene may read.
+    results the scene may read. `texture_cache` is that of `BlenderProfile`.
 
     After `run`, `files` has the needed files, and `used_by` says what refers to each of them.
     `references` has, for each .blend, its paths that lead to files. `links` has the absolute paths
     within other files, such as USD scenes. `found_by_name` is for `CheckoutLayout`. `scene_name`
     and `device` give the rendered scene and the devices that it needs. `builds_paths` is true if
-    scripts or nodes may look for further files.
+    scripts or nodes may look for further files. `chosen_cache` is a folder, other than the usual
+    one, from which Cycles takes cached textures; `files` has them under their usual paths.
     """
 
     def __init__(
@@ -81,6 +86,7 @@ class DependencyTracer:
         scene: str | None = "",
         whole_folders: Iterable[str] = (),
         awaited: Sequence[AwaitedJob] = (),
+        texture_cache: str = "",
     ) -> None:
         self.awaited = AwaitedPaths(awaited)
         self.blendfile = blendfile
@@ -117,7 +123,10 @@ class DependencyTracer:
         self._without_content: dict[str, str] = {}
         self._linked_scene = b""
         self._reads_texture_cache = False
+        self._texture_cache = texture_cache
+        self.chosen_cache = ""
         self._images: set[str] = set()
+        self._colour_spaces: set[bytes] = set()
         self._warnings: set[tuple[str, bytes, SceneWarning]] = set()
 
     def run(self, overridden: Iterable[tuple[str, bool]] = (), shown: Sequence[str] = ()) -> None:
@@ -170,19 +179,44 @@ class DependencyTracer:
 
     def _add_texture_cache(self) -> None:
         """Add the cached files of all images, outdated ones too, so that changes are noticed."""
-        names: dict[str, list[str]] = defaultdict(list)
-        cached = cache(lambda folder: [*paths.files_below(f"{folder}/{CACHE_FOLDER}")])
-        for path in self.files:
-            folder, _, name = path.rpartition("/")
-            if path in self._images or cached(folder):
-                names[folder].append(re.escape(name))
-        for folder, some in names.items():
-            pattern = f"(?:{'|'.join(sorted(some))}){CACHED_ENDING}"
-            self.searches.add(Search.of("names", f"{folder}/{CACHE_FOLDER}", pattern))
-            for path in cached(folder):
-                image = image_of(path)
-                if image in self.files and self._add_file(path, self.used_by[image]):
-                    self.found_by_name += [(folder, image), (folder, path)]
+        chosen, listed = self._texture_cache, cache(cached_textures.names_by_image)
+        if is_absolute := Path(chosen).anchor or chosen.startswith("//"):
+            chosen = paths.absolute(chosen, self.blendfile)
+        images: dict[str, set[str]] = defaultdict(set)
+        for image, place in product([*self.files], filter(None, (CACHE_FOLDER, chosen))):
+            folder, _, name = image.rpartition("/")
+            source = os.path.normpath(Path(f"{folder}/", place)).replace(os.sep, "/")
+            if image not in self._images and name not in listed(source):
+                continue
+            images[source].add(name)
+            for cached in listed(source).get(name, ()):
+                path, portable = f"{source}/{cached}", cached
+                if is_absolute and place == chosen:
+                    portable = cached_textures.portable_name(path, image, self._colour_spaces)
+                if portable:
+                    self._add_cached(path, f"{folder}/{CACHE_FOLDER}/{portable}", image)
+        taken = {os.fsdecode(one.path) for one in self.files.values()}
+        for source, names in images.items():
+            present = (one for name in names for one in listed(source).get(name, ()))
+            left = sorted(re.escape(one) for one in present if f"{source}/{one}" not in taken)
+            pattern = f"(?:{'|'.join(sorted(map(re.escape, names)))}){CACHED_ENDING}"
+            pattern = f"(?!{'|'.join(left)}){pattern}" if left else pattern
+            self.searches.add(Search.of("names", source, pattern))
+
+    def _add_cached(self, path: str, usual: str, image: str) -> None:
+        """Add a cached file under its usual path, unless a valid one is there."""
+        if path == usual:
+            self._add_file(path, self.used_by[image])
+        elif usual not in self.files or self.is_outdated_cache(usual):
+            self.on_path(path)
+            if os.access(path, os.R_OK) and Path(path).is_file():
+                self.files[usual] = NeededFile.of(path, "")
+                self.used_by[usual] = self.used_by[image]
+                if not self.is_outdated_cache(usual):
+                    self.chosen_cache = path.rpartition("/")[0]
+        if usual in self.files:
+            folder = image.rpartition("/")[0]
+            self.found_by_name += [(folder, image), (folder, usual)]
 
     def is_outdated_cache(self, path: str) -> bool:
         image = self.files.get(image_of(path))
@@ -304,7 +338,9 @@ class DependencyTracer:
                         self.awaited.check_frames(found, reference.target, same_frames)
                     files = self._resolve(blendfile, reference, data_block.label, shown=shown)
                     self._uses[data_block.kind == b"SO"].update(files, [reference.target])
-                    self._images.update(files if data_block.kind == b"IM" else ())
+                    if data_block.kind == b"IM":
+                        self._images.update(files)
+                        self._colour_spaces.add(_colour_space(data_block))
                 elif (
                     shown and (warning := (blendfile, data_block.name, found)) not in self._warnings
                 ):

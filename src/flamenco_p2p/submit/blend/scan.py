@@ -34,6 +34,7 @@ async def scan_blend(
     awaited: Sequence[AwaitedJob] = (),
     overridden: Sequence[tuple[str, bool]] = (),
     shown: Sequence[str] = (),
+    texture_cache: str = "",
 ) -> messages.ScanResult:
     """Find the files that a .blend needs. Raises `Refused` if it cannot be read.
 
@@ -48,6 +49,7 @@ async def scan_blend(
         awaited=tuple(awaited),
         overridden=tuple((os.fsencode(path), is_sure) for path, is_sure in overridden),
         shown=tuple(shown),
+        texture_cache=texture_cache,
     )
     unpacked = folder / f"{uuid4()}.unpacked"
     try:

@@ -45,8 +45,9 @@ _FOLDERS = (ReferenceKind.FOLDER, ReferenceKind.LISTED, ReferenceKind.BUILT)
 
 def scan(request: messages.ScanRequest) -> Iterator[messages.ScanMessage]:
     tracer = DependencyTracer(
-        _text(request.blendfile), request.scene, map(_text, request.whole_folders), request.awaited
-    )
+        _text(request.blendfile), request.scene, map(_text, request.whole_folders), request.awaited,
+        request.texture_cache,
+    )  # fmt: skip
     tracer.on_path = lambda path: _announce(path.rpartition("/")[0])
     try:
         tracer.run([(_text(path), is_sure) for path, is_sure in request.overridden], request.shown)
@@ -101,6 +102,7 @@ def scan(request: messages.ScanRequest) -> Iterator[messages.ScanMessage]:
         searches=frozenset(tracer.searches),
         picture=tracer.picture,
         sounds=tuple(map(os.fsencode, tracer.sounds)),
+        chosen_cache=os.fsencode(tracer.chosen_cache),
     )
 
 

@@ -28,6 +28,7 @@ class ScanRequest(Struct, frozen=True, kw_only=True):
     # Overrides name these absolute paths. The flag is false if the text may be no path at all.
     overridden: tuple[tuple[bytes, bool], ...] = ()
     shown: tuple[str, ...] = ()  # Overrides bring the data-blocks of these names into the picture.
+    texture_cache: str = ""  # See `BlenderProfile`.
 
 
 class ByteEdit(Struct, frozen=True, array_like=True, gc=False):
@@ -110,6 +111,7 @@ class ScanResult(Struct, tag="done"):
     builds_paths: bool = False  # Scripts or nodes may look for files that the scan has not found.
     picture: Picture | None = None  # None means that the scene is linked, or is not rendered.
     sounds: tuple[bytes, ...] = ()  # Only sounds use these files, which may be missing.
+    chosen_cache: bytes = b""  # Cycles takes cached textures from this folder, not the usual one.
 
     @property
     def size_bytes(self) -> int:

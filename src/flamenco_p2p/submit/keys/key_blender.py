@@ -206,12 +206,13 @@ def _opening_arguments(files: ShotFiles, setup: _Setup) -> list[str]:
     """Return the arguments with which Blender opens the file as a worker would."""
     settings = files.source.job["settings"]
     shown_file = str(settings.get("shown_file") or "")
+    cache = files.source.wanted.profile.texture_cache
     saves = not saves_only_passes(str(settings.get("output_rules") or ""))
     return [
         *setup.profile,
         *call_arguments(calls.prepare_blender, setup.checkout),
         files.blendfile.replace(CHECKOUT_REFERENCE, setup.checkout or CHECKOUT_REFERENCE, 1),
-        *call_arguments(calls.prepare_scenes, shown_file, setup.checkout, has_output=saves),
+        *call_arguments(calls.prepare_scenes, shown_file, setup.checkout, cache, has_output=saves),
     ]
 
 

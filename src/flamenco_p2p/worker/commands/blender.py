@@ -26,7 +26,7 @@ from flamenco_p2p.rules.frames.blender_arguments import render_commands, split_a
 from flamenco_p2p.rules.frames.image_slices import ImagePart, image_part
 from flamenco_p2p.rules.frames.overrides import is_override_script
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER, join_device_needs
-from flamenco_p2p.rules.jobs.worker_commands import USUAL_COLOURS_PARAMETER
+from flamenco_p2p.rules.jobs.worker_commands import TEXTURE_CACHE_PARAMETER, USUAL_COLOURS_PARAMETER
 from flamenco_p2p.system import drives, resources
 from flamenco_p2p.worker.blender import devices, drawing, frame_files
 from flamenco_p2p.worker.commands.blender_run import (
@@ -233,8 +233,9 @@ async def _render(
     frames = frame_files.count_frames(args)
     device = device_choice if frames or parameters.optional_text("device") == "best" else ()
     saves = not (set(_OUTPUT).isdisjoint(args) or saves_only_passes(rules))
+    cache = parameters.optional_text(TEXTURE_CACHE_PARAMETER)
     file = _file_arguments(
-        device, blendfile, shown_file, context, renders=bool(frames), saves=saves
+        device, blendfile, shown_file, cache, context, renders=bool(frames), saves=saves
     )
     begin = [*own_args, *profile]
     outputs = _output_arguments(context.folders, node_folders, rules)
@@ -330,6 +331,7 @@ def _file_arguments(
     device_choice: Sequence[str],
     blendfile: str,
     shown_file: str,
+    texture_cache: str,
     context: CommandContext,
     *,
     renders: bool,
@@ -341,7 +343,7 @@ def _file_arguments(
         return [*guard, blendfile] if blendfile else [*guard]
     file = [*call_arguments(calls.prepare_blender, checkout), *guard, blendfile]
     if shown_file or renders:
-        values = shown_file, checkout
+        values = shown_file, checkout, texture_cache
         file += call_arguments(calls.prepare_scenes, *values, has_output=saves)
     if device_choice:
         file += call_arguments(calls.use_best_device, *device_choice)

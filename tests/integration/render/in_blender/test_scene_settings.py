@@ -57,3 +57,21 @@ async def test_the_texture_cache_lies_beside_the_copied_files_and_stays_valid(
     await run_command("blender-render", values, context)
     assert f"cache: {cached.parent}" in context.output()
     assert cached.stat().st_mtime == 1000
+
+
+async def test_the_texture_cache_of_a_machines_preferences_does_not_reach_a_shared_job(
+    forked_embedded: BlenderProgram, small_scene: Path, tmp_path: Path
+) -> None:
+    (tmp_path / "tells.py").write_text(
+        "import bpy; folders = bpy.context.preferences.filepaths\n"
+        "folders.texture_cache_directory = 'own'\n"
+        "bpy.app.handlers.render_pre.append(bpy.app.handlers.persistent(lambda *_: "
+        "print('cache:', repr(folders.texture_cache_directory), flush=True)))"
+    )
+    context = RecordingContext(programs=Programs((forked_embedded,)))
+    values = {
+        "exe": "blender", "exeArgs": f"-b -y -P {tmp_path}/tells.py", "blendfile": str(small_scene),
+        "args": ["-o", f"{tmp_path}/out/#", "-F", "PNG", "-f", "1"],
+    }  # fmt: skip
+    await run_command("blender-render", values, context)
+    assert "cache: ''" in context.output()

@@ -173,11 +173,11 @@ def test_exactly_the_addons_that_the_file_may_need_are_found_in_their_order(
     script.write_text(SCENE.format(folder=str(tmp_path), addons=[*addons], uses=uses))
 
     argv = [*program.argv, *OPTIONS, "--python", str(script)]
-    argv += call_arguments(calls.write_used_addons, str(answer))
+    argv += call_arguments(calls.write_profile, str(answer))
     done = subprocess.run(argv, capture_output=True, text=True, timeout=300, check=False)
 
     assert answer.exists(), done.stdout + done.stderr
-    found = {one["module"]: one for one in json.loads(answer.read_text())}
+    found = {one["module"]: one for one in json.loads(answer.read_text())["addons"]}
     assert set(found) == {*NEEDED, "studio_library"}
     assert [name for name in found if name in NEEDED] == [*NEEDED]
     assert found["group_with_defaults"]["reason"] == "“Material” uses its properties"
