@@ -40,7 +40,6 @@ from flamenco_p2p.config import DEFAULT_PORT, load_config
 from flamenco_p2p.data_folder import read_start_options
 from flamenco_p2p.farm.cluster import Finding
 from flamenco_p2p.farm.ids import NodeId, format_id
-from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.files.copy_folder import CopyFolder
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.rules.cluster.network_interfaces import Interface, select_interfaces
@@ -120,7 +119,7 @@ async def collect_facts(target: TargetNode, *, farm_only: bool) -> DoctorFacts:
         if any(one.online and not one.reached for one in facts.other_nodes):
             # A machine that has only just gone counts as online for some seconds.
             facts = await probe_peers(await query_own_node(url) or cluster, facts, responders)
-        facts = await _with_workers(facts, url)
+        facts = replace(facts, failing_workers=await _failing_workers(url))
         if not cluster.locked:
             facts = await _with_networks(facts, url)
     sensor = PresenceSensor()
@@ -165,20 +164,17 @@ async def _refusal_at(url: str) -> str:
     return answer.why if isinstance(answer, _NoAnswer) and answer.status == Locked.status else ""
 
 
-async def _with_workers(facts: DoctorFacts, url: str) -> DoctorFacts:
+async def _failing_workers(url: str) -> tuple[FailingWorker, ...]:
     try:
         async with asyncio.timeout(ANSWER_TIMEOUT_S), FarmClient(url) as farm:
             workers = (await farm.call(routes.FETCH_WORKERS, query={"search": ""})).workers
     except FarmError, TimeoutError:  # other checks report it
-        return facts
-    failing = tuple(
+        return ()
+    return tuple(
         FailingWorker(name=one.name, trouble=one.trouble, wake_command=wake_command(one))
         for one in workers
         if one.trouble
     )
-    running = {one.name for one in workers if one.status != WorkerStatus.OFFLINE}
-    has_worker = facts.own_node is None or facts.own_node.name in running
-    return replace(facts, failing_workers=failing, has_worker=has_worker)
 
 
 async def _with_blenders(facts: DoctorFacts, target: TargetNode) -> DoctorFacts:
@@ -199,9 +195,8 @@ async def _with_blenders(facts: DoctorFacts, target: TargetNode) -> DoctorFacts:
     )
     offer = programs.fetchable.offer if programs.fetchable and not programs.blenders else ""
     return replace(
-        facts, blenders=blenders, unusable_blenders=programs.missing, blender_to_fetch=offer,
-        has_worker=facts.has_worker and (facts.own_node is not None or settings.config.worker),
-    )  # fmt: skip
+        facts, blenders=blenders, unusable_blenders=programs.missing, blender_to_fetch=offer
+    )
 
 
 def _print_findings(findings: tuple[Finding, ...]) -> None:

@@ -134,7 +134,6 @@ class DoctorFacts(Struct, frozen=True, kw_only=True):
     blenders: tuple[BlenderDevices, ...] = ()
     unusable_blenders: tuple[str, ...] = ()  # Each sentence says why a Blender cannot be used.
     blender_to_fetch: str = ""  # Its name and size, if this machine has no Blender.
-    has_worker: bool = True
     presence: Presence | None = None
     # Whether logind lets the node prevent sleep; None on systems without logind.
     may_stay_awake: bool | None = None
@@ -252,13 +251,7 @@ def _check_rendering(facts: DoctorFacts) -> Iterator[Finding]:
             "Blender that is copied from another machine cannot run.",
             NOEXEC_REMEDY,
         )  # fmt: skip
-    if facts.blender_to_fetch and not facts.has_worker:  # the page offers no Blender then
-        yield Finding(
-            "blender", "ok",
-            "This machine has no Blender. As it does not render, it only needs one to submit "
-            f"scenes; the command `fetch-blender` gets {facts.blender_to_fetch}.",
-        )  # fmt: skip
-    elif facts.blender_to_fetch:
+    if facts.blender_to_fetch:
         yield Finding(
             "blender", "warning",
             f"This machine has no Blender. It can fetch {facts.blender_to_fetch}.",
