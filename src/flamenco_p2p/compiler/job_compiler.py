@@ -26,6 +26,7 @@ _MAX_CHILDREN: Final = 2
 _MAX_TASKS_FOR_REUSE: Final = 10_000
 _VIDEO_FORMATS: Final = ("FFMPEG", "AVI_RAW", "AVI_JPEG")
 _answers: Final = msgspec.msgpack.Decoder[messages.Answer](messages.Answer)
+_LISTING_S: Final = 60.0
 _MAX_WAITS: Final = 10  # times the CPU time that a script may use
 
 
@@ -137,7 +138,7 @@ class JobCompiler:
 
     async def _digests(self) -> dict[str, str]:
         async with self._child() as child:
-            answer = await child.ask(messages.ListNames(), work_s=60.0)
+            answer = await child.ask(messages.ListNames(), work_s=_LISTING_S)
         if not isinstance(answer, messages.JobTypeNames):
             raise AssertionError(answer)
         return answer.digests
@@ -176,9 +177,12 @@ class JobCompiler:
         """Provide a child process. Afterwards keep one for the next request, and end others."""
         async with self._free:
             child = self._idle.pop() if self._idle else None
+            is_new = False
             if child is None or not child.is_idle:
-                child = await RunnerProcess.start(self._start_up)
+                child, is_new = await RunnerProcess.start(self._start_up), True
             try:
+                if is_new:  # its start must not count as a script's time
+                    await child.ask(messages.ListNames(), work_s=_LISTING_S)
                 yield child
             finally:
                 if child.is_idle and not self._idle and not self._closed:

@@ -67,7 +67,7 @@ GREEDY = {
 
 @pytest.fixture
 async def strict(tmp_path: Path) -> AsyncIterator[JobCompiler]:
-    """Return a compiler whose time limits suffice only for a child's start and a small script."""
+    """Return a compiler whose time limits suffice only for a small script."""
     limits = Limits(time_s=0.3, describe_time_s=0.3, grace_s=0.5, memory_mib=64)
     compiler = JobCompiler([tmp_path, SHIPPED], limits=limits)
     yield compiler

@@ -2,13 +2,16 @@
 
 import asyncio
 import threading
+import time
 from collections.abc import AsyncIterator, Sequence
 from contextlib import closing
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from flamenco_p2p import clock
 from flamenco_p2p.cluster.persistence import writer as writer_module
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
 from flamenco_p2p.cluster.persistence.recovery import RAFT_DB, WRITE_FAILED_MARK
@@ -315,6 +318,9 @@ async def test_a_slow_disk_causes_larger_batches_and_is_reported(
 
     monkeypatch.setattr(RaftLog, "save", slow_save)
     monkeypatch.setattr(writer_module, "SLOW_FSYNC_S", 0.01)
+    # Virtual time passes only if the loop happens to see the writer wait.
+    real_clock = SimpleNamespace(steady_s=time.monotonic, now_ms=clock.now_ms)
+    monkeypatch.setattr(writer_module, "clock", real_clock)
     async with alone(tmp_path) as member:
         before = member.replica.applied_index
         many = [begin_job(number) for number in range(300)]
