@@ -58,6 +58,10 @@ ADDED = {
 REMOVED = {280: ["MTexPoly"], 503: ["FCurve.curval"]}
 
 OTHER_WORDS = {
+    "cached_textures.py": {
+        *("data", "sRGB", "associated", "unassociated", "channel_packed", "ignore", "auto"),
+        *("plain", "equiangular"),
+    },
     "file_references.py": {"custom_"},
     "render_visibility.py": {"flamenco_p2p_shown", "Input"},
     "scene_checks.py": {
@@ -66,7 +70,7 @@ OTHER_WORDS = {
     },
     "simulation_zones.py": {"type", "Item_"},
 }
-"""Bytes in the code that are custom properties, or only parts of names."""
+"""Bytes in the code that are custom properties, values, or only parts of names."""
 JOINED_NAMES = {"custom_mode", "custom_filepath", "xsch", "ysch"}
 NODE_TYPE = re.compile(r"(Compositor|Geometry)Node|Node(Socket|Group|Reroute|Enable)")
 STRUCTURE = re.compile(r"b?[A-Z]\w*[a-z]\w*")
