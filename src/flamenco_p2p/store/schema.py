@@ -483,8 +483,7 @@ JOB_TABLES: Final = frozenset(
 MERGE_IN_PROGRESS: Final = -1
 """The value of `Jobs.slices` while a job is arriving from another part of a split farm."""
 
-SCRIPTS: Final = {
-    7: """
+SCRIPT: Final = """
 -- Values of this node alone.
 CREATE TABLE meta (key TEXT PRIMARY KEY, value ANY) WITHOUT ROWID, STRICT;
 CREATE INDEX jobs_alive ON jobs (job_id)
@@ -501,35 +500,14 @@ CREATE INDEX failures_by_worker ON failures (job_id, worker_id, task_type);
 CREATE INDEX holdings_of_inputs ON holdings (job_id) WHERE task_no = 0;
 CREATE INDEX journal_by_age ON journal (hlc, id);
 CREATE INDEX requests_by_age ON requests (hlc);
-""",
-    9: "CREATE INDEX attempts_failed ON attempts (worker_id, ended_ms) WHERE outcome = 'failed';",
-    12: """
+CREATE INDEX attempts_failed ON attempts (worker_id, ended_ms) WHERE outcome = 'failed';
 CREATE INDEX jobs_by_set ON jobs (json_extract(in_set, '$.id')) WHERE json_valid(in_set);
 CREATE INDEX jobs_of_sets_by_age ON jobs (updated_ms) WHERE in_set <> '';
-""",
-    15: """
-DROP VIEW IF EXISTS made;
 CREATE INDEX tasks_judged ON tasks (job_id) WHERE verdicts <> '';
 CREATE INDEX attempts_with_reads
     ON attempts (job_id, iif(json_valid(completion), json_extract(completion, '$.reads'), NULL))
     WHERE iif(json_valid(completion), json_extract(completion, '$.reads'), NULL) IS NOT NULL;
-""",
-    17: """
 CREATE INDEX jobs_by_version ON jobs (iif(shot = '', name, shot), version);
 CREATE INDEX removed_versions ON removed_jobs (shot, project, version) WHERE version > 0;
--- Jobs keep the numbers that were counted until now.
-UPDATE jobs SET version = counted.number
-  FROM (SELECT job_id, row_number() OVER (shot ORDER BY created_ms, job_id) AS number,
-               count(*) OVER shot AS versions
-          FROM jobs WHERE complete = 1
-        WINDOW shot AS (
-               PARTITION BY name, coalesce(json_extract(CAST(metadata AS TEXT), '$.project'), ''))
-       ) AS counted
- WHERE jobs.job_id = counted.job_id AND versions > 1;
-""",
-    18: "",  # Only the JSON of completions has new fields.
-}
-"""The SQL that each level runs besides adding its columns.
-
-A level without new columns needs an entry, even an empty one, so that `newest_level` finds it.
 """
+"""The SQL that completes new tables."""

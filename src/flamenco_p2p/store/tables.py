@@ -1,8 +1,7 @@
-"""Creates the tables of `schema`, raises their level, and hashes their rows."""
+"""Creates the tables of `schema`, opens them, and hashes their rows."""
 
 import hashlib
 import logging
-import re
 import sqlite3
 from collections.abc import Callable
 from pathlib import Path
@@ -10,68 +9,55 @@ from typing import Final
 
 import msgspec
 
-from flamenco_p2p.farm.levels import FIRST_LEVEL, ROLES, TYPED_FIELDS
-from flamenco_p2p.store import database, released, task_roles
+from flamenco_p2p.store import database, migrations
 from flamenco_p2p.store.fields import layout
-from flamenco_p2p.store.rows import JobRow, level_of
-from flamenco_p2p.store.schema import SCRIPTS, TABLES
+from flamenco_p2p.store.rows import level_of
+from flamenco_p2p.store.schema import SCRIPT, TABLES
 
 log = logging.getLogger(__name__)
+
+FORMAT: Final = 19
+"""The format of the farm's tables, of decisions and of merge payloads."""
 
 HASH_VERSION: Final = 1
 SCHEMA_HASH_BYTES: Final = 4
 ROWS_AT_ONCE = 200
 
-_FIELD_LEVELS: Final = {one.level for table in TABLES.values() for one in table.FIELDS.values()}
-
 
 def newest_level() -> int:
-    return max(*_FIELD_LEVELS, *SCRIPTS)
+    return FORMAT
 
 
 def open_tables(path: Path) -> sqlite3.Connection:
-    """Open the farm's database for its only writing thread; its level stays as it is.
+    """Open the farm's database for its only writing thread; create or upgrade its tables.
 
     Raises `sqlite3.DatabaseError` if it is damaged, `ProgramTooOld` if a newer version wrote it.
     """
     db = database.connect(path, durable=False)
     with database.closed_on_error(db):
         db.execute("BEGIN")
-        level = database.check_version(db, "farm", newest_level())
-        _add_columns(db, max(level, FIRST_LEVEL))
-        # The database is new, or a released version was stopped while it created the tables.
-        if level < FIRST_LEVEL:
-            script = SCRIPTS[FIRST_LEVEL] + released.VIEWS
-            database.migrate(db, re.sub(r"CREATE \w+", r"\g<0> IF NOT EXISTS", script), FIRST_LEVEL)
+        stored = database.check_version(db, "farm", FORMAT)
+        if not database.table_names(db):
+            _create_tables(db)
+        elif stored < FORMAT:
+            migrations.upgrade_tables(db)
+            db.execute(f"PRAGMA user_version = {FORMAT}")
+            log.info("farm database: now at version %d", FORMAT)
         db.execute("COMMIT")
     return db
 
 
-def raise_level(db: sqlite3.Connection, to_level: int) -> None:
-    """Migrate the farm's tables up to `to_level`, within the open transaction."""
-    for level in range(level_of(db) + 1, to_level + 1):
-        _add_columns(db, level)
-        if level == TYPED_FIELDS:
-            released.migrate(db)
-        database.migrate(db, SCRIPTS.get(level, ""), level)
-        if level == ROLES:
-            db.execute(task_roles.FILL)
-            for job in JobRow.load_all(db, "SELECT * FROM jobs"):
-                job.status = job.derive_status()
-                job.save(db)  # This fills the job's new columns that count its frames.
-        log.info("farm database: now at version %d", level)
-
-
-def _add_columns(db: sqlite3.Connection, level: int) -> None:
+def _create_tables(db: sqlite3.Connection) -> None:
     for name, table in TABLES.items():
-        shape, present = layout(table, level), _columns(db, name)
-        missing = [one.definition for one in shape.stored.values() if one.column not in present]
-        if present:
-            for definition in missing:
-                db.execute(f"ALTER TABLE {name} ADD COLUMN {definition}")
-        else:
-            parts = ", ".join([*missing, f"PRIMARY KEY ({', '.join(shape.key)})"])
-            db.execute(f"CREATE TABLE {name} ({parts}) WITHOUT ROWID, STRICT")
+        shape = layout(table, FORMAT)
+        columns = ", ".join(one.definition for one in shape.stored.values())
+        key = f"PRIMARY KEY ({', '.join(shape.key)})"
+        db.execute(f"CREATE TABLE {name} ({columns}, {key}) WITHOUT ROWID, STRICT")
+    database.migrate(db, SCRIPT, FORMAT)
+
+
+def raise_level(db: sqlite3.Connection, to_level: int) -> None:
+    """Do nothing: open tables have today's format."""
 
 
 def _columns(db: sqlite3.Connection, table: str) -> set[str]:

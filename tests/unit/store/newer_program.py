@@ -2,9 +2,9 @@
 
 import pytest
 
-from flamenco_p2p.store.schema import SCRIPTS
 from flamenco_p2p.store.tables import newest_level
 
+SCRIPTS: dict[int, str] = {}
 NEWEST = newest_level()
 A_COLUMN = """-- A comment; with a semicolon.
 ALTER TABLE nodes ADD COLUMN colour TEXT NOT NULL DEFAULT 'red; green';
