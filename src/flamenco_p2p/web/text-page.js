@@ -64,15 +64,6 @@ document.addEventListener('toggle', addForm, true);
 const linked = location.hash && document.getElementById(decodeURIComponent(location.hash.slice(1)));
 if (linked instanceof HTMLDetailsElement) linked.open = true;
 
-/** Follow the address of a section that is elsewhere now. */
-function followMoved() {
-  const moved = document.getElementById(location.hash.slice(1));
-  if (moved instanceof HTMLAnchorElement && moved.matches('.moved')) location.replace(moved.href);
-}
-
-window.addEventListener('hashchange', followMoved);
-followMoved();
-
 /* The buttons of /get. */
 
 /** Copy by selecting: browsers offer `navigator.clipboard` only over https. @param {HTMLElement} button */

@@ -30,11 +30,3 @@ def test_the_help_opens_with_the_search_and_the_guide(page: Page, node: NodeInAT
     assert serious_violations(page) == []
     page.get_by_role("searchbox").press_sequentially("password")
     expect(page.locator(".results a").first).to_have_text("Lock it")
-
-
-def test_the_address_of_a_moved_section_leads_to_it(page: Page, node: NodeInAThread) -> None:
-    page.goto(f"{node.url}/docs/jobs#graphics-cards")
-    expect(page).to_have_url(re.compile("/docs/blender#will-it-use-my-graphics-card$"))
-    page.goto(f"{node.url}/docs/blender#where-the-frames-are")  # without loading the page again
-    expect(page.get_by_role("heading", name="Where are my frames?")).to_be_in_viewport()
-    expect(page.locator(".moved:visible")).to_have_count(0)

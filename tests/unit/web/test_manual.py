@@ -5,9 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.api.pages.documents import MANUAL, documents, find_document, pictures, read_index
+from flamenco_p2p.api.pages.documents import MANUAL, documents, pictures, read_index
 from tests.tools.manual import generate
-from tests.tools.manual.released import released_addresses
 
 ROOT = Path(__file__).parents[3]
 WEB = MANUAL.parent / "web"
@@ -94,19 +93,6 @@ def test_links_from_page_panel_messages_and_comments_lead_to_sections():
         found |= set(re.findall(r"'([a-z-]+#[a-z-]+)'", read(WEB / script)))
     assert len(found) > 40
     assert sorted(one for one in found if not exists(one)) == []
-
-
-def test_the_addresses_of_released_sections_lead_to_sections():
-    for former, released in released_addresses().items():
-        name = find_document(former).name
-        targets = read_index("moved").get(name, {})
-        moved = " ".join(targets.values()).split()
-        assert sorted(moved) == sorted(released - anchors(name)), name
-        assert [one for one in targets if not exists(one)] == []
-
-
-def test_no_former_name_of_a_chapter_has_a_new_subject():
-    assert read_index("renamed").keys().isdisjoint(documents())
 
 
 def test_the_search_knows_only_sections_that_exist():

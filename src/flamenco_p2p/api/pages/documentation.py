@@ -11,13 +11,7 @@ from typing import Any, Final
 
 from aiohttp import hdrs, web
 
-from flamenco_p2p.api.pages.documents import (
-    Document,
-    documents,
-    find_document,
-    pictures,
-    read_index,
-)
+from flamenco_p2p.api.pages.documents import Document, documents, pictures
 from flamenco_p2p.api.pages.farm_page import text_page
 from flamenco_p2p.api.pages.help_search import Found, search
 from flamenco_p2p.api.request_context import REFERENCE_PATH, json_response
@@ -41,7 +35,7 @@ async def serve_document(request: web.Request) -> web.StreamResponse:
     name = request.match_info["name"]
     if picture := (await asyncio.to_thread(pictures)).get(name):
         return web.FileResponse(picture)
-    document = await asyncio.to_thread(find_document, name.removesuffix(".md"))
+    document = (await asyncio.to_thread(documents)).get(name.removesuffix(".md"))
     if document is None:
         raise Unknown("There is no such document.", remedy="See the list at /docs.")
     if name.endswith(".md"):
@@ -49,20 +43,8 @@ async def serve_document(request: web.Request) -> web.StreamResponse:
             document.path, headers={"Content-Type": "text/plain; charset=utf-8"}
         )
     source = f'<p class="small dim"><a href="/docs/{document.name}.md">As Markdown</a></p>'
-    body = await asyncio.to_thread(_render_moved, document) + document.html + source
+    body = document.html + source
     return await text_page(request, document.title, body, sidebar=_render_contents(document))
-
-
-def _render_moved(document: Document) -> str:
-    """Return a link to the new place of each section that has moved out of a document.
-
-    All links are included, because a browser does not tell the server which anchor it wants.
-    """
-    return "".join(
-        f'<a class="moved" id="{anchor}" href="/docs/{target}">This section has moved.</a>'
-        for target, anchors in read_index("moved").get(document.name, {}).items()
-        for anchor in anchors.split()
-    )
 
 
 def _link(document: Document, more: str = "") -> str:
@@ -81,11 +63,6 @@ def _render_index() -> str:
             parts.append(f'<h2>{part}</h2><ul class="documents">{links}</ul>')
     sources = ", ".join(f'<a href="/docs/{name}.md">{name}</a>' for name in documents())
     parts.append(f'<details class="small dim"><summary>As Markdown</summary>{sources}</details>')
-    former = ", ".join(
-        f'<a href="/docs/{name}">{name}</a> (<a href="/docs/{name}.md">Markdown</a>)'
-        for name in read_index("renamed")
-    )
-    parts.append(f'<details class="small dim"><summary>Former names</summary>{former}</details>')
     return "".join(parts)
 
 

@@ -48,11 +48,6 @@ def documents() -> Mapping[str, Document]:
     return {name: _read(name, part, source) for source, (name, part) in _sources().items()}
 
 
-def find_document(name: str) -> Document | None:
-    """Return the document that has this name, or had it in a released version. Blocks."""
-    return documents().get(read_index("renamed").get(name, name))
-
-
 @cache
 def read_index(name: str) -> Mapping[str, Any]:
     """Return the parsed TOML file with this name from the manual's folder `index`. Blocks."""

@@ -11,10 +11,8 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 
 from flamenco_p2p import __version__, clock
-from flamenco_p2p.api.pages.documents import read_index
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import V3, Farm
-from tests.tools.manual.released import released_addresses
 
 ROOT = Path(__file__).parents[4]
 DEVELOPERS = "http://localhost:8081"
@@ -273,7 +271,7 @@ def test_every_document_in_the_readme_is_served_with_working_links(farm: Farm) -
             targets = [target for target in links(answer.body).targets if "://" not in target]
             todo |= {target.partition("#")[0] or path for target in targets}
     pages = {path for path in found if path.startswith("/docs/") and "." not in path}
-    assert len(pages) == len(named) + len(read_index("renamed")) + 1  # itself
+    assert len(pages) == len(named) + 1  # itself
     assert {f"{page}.md" for page in pages} < found  # as Markdown, for programs
     assert ">Architecture</h1>" in farm.ask("GET", "/docs/architecture").body.decode()
 
@@ -311,13 +309,6 @@ def test_pictures_in_documents_are_served(farm: Farm) -> None:
         answer = farm.ask("GET", path).says(200)
         assert answer.headers["Content-Type"] == "image/png"
         assert answer.body.startswith(b"\x89PNG")
-
-
-def test_every_released_address_of_the_manual_still_answers(farm: Farm) -> None:
-    for name, anchors in released_addresses().items():
-        page = farm.ask("GET", f"/docs/{name}").says(200).body.decode()
-        assert [anchor for anchor in anchors if f'id="{anchor}"' not in page] == [], name
-        farm.ask("GET", f"/docs/{name}.md").says(200)
 
 
 def test_a_document_is_also_served_as_markdown(farm: Farm) -> None:
