@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import fields
 from functools import wraps
 from typing import Any, Final
@@ -20,6 +20,8 @@ from flamenco_p2p.wire.configuration import ShownSetting, ShownVariable
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.workers import WorkerSummary
+
+_OPTION_WIDTH: Final = 24
 
 yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 
@@ -57,6 +59,23 @@ _CONDITION_OPTIONS: Final = (
         help="Count the job against this limit from the setting `limits`; may be repeated.",
     ),
 )
+
+
+class OptionGroupsCommand(click.Command):
+    """`headings`: the heading of each group of options, by its first option."""
+
+    def __init__(self, *args: Any, headings: Mapping[str, str], **more: Any) -> None:
+        super().__init__(*args, **more)
+        self._headings = headings
+
+    def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the options as one section, in which programs that read the help look for them."""
+        with formatter.section("Options"):
+            for option in self.get_params(context):
+                if heading := self._headings.get(option.opts[0]):
+                    formatter.write(f" {heading} ".ljust(formatter.width, "-") + "\n")
+                if isinstance(option, click.Option) and (row := option.get_help_record(context)):
+                    formatter.write_dl([(row[0].ljust(_OPTION_WIDTH), row[1])], _OPTION_WIDTH)
 
 
 class PathOnAnyDrive(click.Path):

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from importlib import import_module
 from itertools import groupby
+from keyword import iskeyword
 from typing import Any
 
 import click
@@ -69,7 +70,8 @@ def without_certificates() -> Iterator[None]:
 def import_command(name: str) -> click.Command:
     with without_certificates():
         module = import_module(COMMANDS[name].module)
-    command: click.Command = getattr(module, COMMANDS[name].function)
+    function = f"{name}_" if iskeyword(name) else name.replace("-", "_")
+    command: click.Command = getattr(module, function)
     return command
 
 

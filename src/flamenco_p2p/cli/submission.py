@@ -15,12 +15,16 @@ import click
 from msgspec import UNSET, structs, to_builtins
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.cli.command_list import OptionGroupsCommand
 from flamenco_p2p.cli.farm_requests import call_node
 from flamenco_p2p.cli.hints import typed_command
 from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
 from flamenco_p2p.cli.jobs.progress import JobProgress, display
-from flamenco_p2p.cli.options import PathOnAnyDrive, complete_job_type, condition_options
+from flamenco_p2p.cli.options import (
+    OptionGroupsCommand,
+    PathOnAnyDrive,
+    complete_job_type,
+    condition_options,
+)
 from flamenco_p2p.cli.output import (
     can_ask,
     count_text,

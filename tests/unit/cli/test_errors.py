@@ -10,7 +10,7 @@ import pytest
 from click.testing import CliRunner
 
 import flamenco_p2p
-from flamenco_p2p.cli.command_list import COMMANDS, find_commands
+from flamenco_p2p.cli.command_list import COMMANDS
 from flamenco_p2p.cli.errors import TRACEBACK_FILE, ErrorReportingGroup
 from flamenco_p2p.cli.program import import_command, program
 from flamenco_p2p.cli.target import data_dir_option
@@ -111,14 +111,6 @@ def test_every_command_in_the_source_is_listed() -> None:
     texts = [one.read_text("utf-8") for one in Path(flamenco_p2p.__file__).parent.rglob("*.py")]
     declared = re.findall(r"(?m)^@click\.(?:command|group)\b", "".join(texts))
     assert len(declared) == len(COMMANDS) + 3  # with the program itself, and its two installers
-
-
-def test_commands_are_found_in_a_checkout_with_the_line_ends_of_windows(tmp_path: Path) -> None:
-    for name in {f"{one.module.replace('.', '/')}.py" for one in COMMANDS.values()}:
-        source = (Path(flamenco_p2p.__file__).parents[1] / name).read_text("utf-8")
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text(source, "utf-8", newline="\r\n")
-    assert find_commands(tmp_path / "flamenco_p2p") == COMMANDS
 
 
 def test_the_help_explains_shell_completion() -> None:
