@@ -26,12 +26,7 @@ from typing import Any
 from msgspec import Struct, field, structs
 
 from flamenco_p2p.common.errors import Conflict, Refused
-from flamenco_p2p.common.text import (
-    UndecodableText,
-    decode_text,
-    is_encoding_guessed,
-    normalize_name,
-)
+from flamenco_p2p.common.text import UndecodableText, decode_text, end_sentence, normalize_name
 from flamenco_p2p.common.units import parse_duration
 from flamenco_p2p.farm.lock import link_in
 from flamenco_p2p.farm.power import WhenDone
@@ -252,7 +247,8 @@ def save_settings(folder: Path, environ: Mapping[str, str], values: Mapping[str,
     try:
         document = parse(decode_text(path.read_bytes()))
     except (OSError, UndecodableText, exceptions.ParseError) as error:
-        raise Conflict(f"{path} cannot be changed: {error}.", remedy="Correct the file.") from error
+        problem = end_sentence(f"{path} cannot be changed: {error}")
+        raise Conflict(problem, remedy="Correct the file.") from error
     for key, value in values.items():
         places = [place for place in _tables(document) if key in place]
         (places or [document])[-1][key] = value
@@ -279,18 +275,14 @@ def parse_host(text: str) -> tuple[str, int]:
 
 def _read_file(path: Path, safe_values: Mapping[str, Any], warnings: list[str]) -> dict[str, Any]:
     try:
-        content = path.read_bytes()
-        values = _read_toml(decode_text(content))
+        values = _read_toml(decode_text(path.read_bytes()))
     except FileNotFoundError:
         return {}
     except (OSError, UndecodableText, _InvalidToml) as error:
         why = error.strerror if isinstance(error, OSError) else error
-        warnings.append(
-            f"{path} is not used: {why}. {_restriction_text(safe_values)} Correct it, then restart."
-        )
+        problem = end_sentence(f"{path} is not used: {why}")
+        warnings.append(f"{problem} {_restriction_text(safe_values)} Correct it, then restart.")
         return dict(safe_values)
-    if is_encoding_guessed(content):
-        warnings.append(f"{path} is not saved as UTF-8: check that names in it are read correctly.")
     if (version := values.pop("format", 1)) != 1:
         warnings.append(f"{path} has format {version}, which this version does not know.")
     return values

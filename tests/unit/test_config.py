@@ -162,13 +162,20 @@ def test_invalid_addresses_of_nodes_to_join_are_refused(text: str) -> None:
 SETTINGS = 'name = "anna-büro"\r\nport = 8195\r\nworker = false\r\n'
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "cp1252"])
-def test_the_file_may_have_any_common_encoding(tmp_path: Path, encoding: str) -> None:
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le"])
+def test_the_file_may_have_any_unicode_encoding(tmp_path: Path, encoding: str) -> None:
     (tmp_path / FILE_NAME).write_bytes(SETTINGS.encode(encoding))
     settings = load_config(tmp_path, {}, {})
     config = settings.config
     assert (config.name, config.port, config.worker) == ("anna-büro", 8195, False)
-    assert len(settings.warnings) == (encoding == "cp1252")  # it might be another code page
+    assert settings.warnings == ()
+
+
+@pytest.mark.parametrize("mark", [b"", b"\xef\xbb\xbf"])
+def test_a_code_page_is_refused_with_its_line_and_the_remedy(tmp_path: Path, mark: bytes) -> None:
+    (tmp_path / FILE_NAME).write_bytes(mark + f"\r\n{SETTINGS}".encode("cp1252"))
+    (warning,) = load_config(tmp_path, {}, {}).warnings
+    assert "Line 2 is not valid UTF-8 text. Save it as UTF-8. Until then" in warning
 
 
 def test_windows_paths_and_typographic_quotes_are_accepted(tmp_path: Path) -> None:

@@ -1,13 +1,8 @@
-"""Decode text from files of any editor and from requests of any script; shorten it for messages.
-
-Editors mark UTF-8 and UTF-16 with a byte-order mark, some programs omit it, and old ones use the
-code page of their Windows.
-"""
+"""Decode the text of people's files and requests, and word texts for messages."""
 
 from __future__ import annotations
 
-import codecs
-import locale
+import json
 import re
 from collections.abc import Sequence
 from typing import Final
@@ -15,68 +10,24 @@ from typing import Final
 from .errors import Refused
 
 DAY_NAMES: Final = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
-_BYTE_ORDER_MARKS: Final = (
-    (codecs.BOM_UTF8, "utf-8"),
-    (codecs.BOM_UTF32_LE, "utf-32-le"),  # before UTF-16, whose mark is its beginning
-    (codecs.BOM_UTF32_BE, "utf-32-be"),
-    (codecs.BOM_UTF16_LE, "utf-16-le"),
-    (codecs.BOM_UTF16_BE, "utf-16-be"),
-)
-_UNICODE: Final = "utf-8"
-_MOST_COMMON_CODE_PAGE: Final = "cp1252"
-_SNIFFED_BYTES: Final = 200
 _CONTROL: Final = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029]+")
 
 
 class UndecodableText(Refused):
-    """The bytes are no text in any known encoding."""
+    """The bytes are not Unicode text."""
 
 
 def decode_text(content: bytes) -> str:
-    """Return the text of a file, with `\\n` at the end of lines. Raises `UndecodableText`."""
-    return _normalize_line_ends(_decode(content)[0])
+    """Return UTF-8, UTF-16 or UTF-32 as text with `\\n` at the end of lines.
 
-
-def is_encoding_guessed(content: bytes) -> bool:
-    """Return whether the text is in a code page, which the file does not name."""
-    return _decode(content)[1] not in (_UNICODE, *(encoding for _, encoding in _BYTE_ORDER_MARKS))
-
-
-def strip_byte_order_mark(body: bytes) -> bytes:
-    """Return a body as UTF-8. Raises `UndecodableText` if its mark is wrong."""
-    marked = body[:1] in (b"\xef", b"\xff", b"\xfe", b"\0") and body.startswith(
-        tuple(mark for mark, _ in _BYTE_ORDER_MARKS)
-    )
-    return _decode(body)[0].encode() if marked else body
-
-
-def _decode(content: bytes) -> tuple[str, str]:
-    """Return the text and its encoding."""
-    for mark, encoding in _BYTE_ORDER_MARKS:
-        if content.startswith(mark):
-            return _decode_as(encoding, content[len(mark) :]), encoding
-    if b"\0" in content[:_SNIFFED_BYTES]:
-        encoding = "utf-16-le" if content[1:2] == b"\0" else "utf-16-be"
-        return _decode_as(encoding, content), encoding
+    Raises `UndecodableText` for a code page: a guess would often turn a name into other letters.
+    """
     try:
-        return content.decode(_UNICODE), _UNICODE
-    except UnicodeDecodeError:
-        own = locale.getencoding().lower()  # on Windows, its code page
-        page = _MOST_COMMON_CODE_PAGE if own.replace("-", "") in ("utf8", "ascii") else own
-        return _decode_as(page, content), page
-
-
-def _decode_as(encoding: str, content: bytes) -> str:
-    try:
-        return content.decode(encoding)
+        text = content.decode(json.detect_encoding(content))
     except UnicodeDecodeError as error:
-        before = content[: error.start].decode(encoding, "replace")
-        line = _normalize_line_ends(before).count("\n") + 1
-        problem = f"Line {line} is not valid {encoding} text."
-        raise UndecodableText(problem, remedy="Save the file as UTF-8.") from None
-
-
-def _normalize_line_ends(text: str) -> str:
+        line = error.object[: error.start].decode(error.encoding, "replace").count("\n") + 1
+        problem = f"Line {line} is not valid {error.encoding.upper()} text."
+        raise UndecodableText(problem, remedy="Save it as UTF-8.") from None
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 

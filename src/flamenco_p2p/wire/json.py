@@ -7,7 +7,7 @@ from typing import Annotated, Final
 import msgspec
 
 from flamenco_p2p.common.errors import Refused
-from flamenco_p2p.common.text import UndecodableText, strip_byte_order_mark, truncate
+from flamenco_p2p.common.text import UndecodableText, decode_text, truncate
 
 Timestamp = Annotated[str, msgspec.Meta(extra_json_schema={"format": "date-time"})]
 """An instant as `rfc3339` writes it."""
@@ -48,8 +48,7 @@ def decode[T](body: bytes, type: type[T], what: str, *, is_part: bool = False) -
     `BadBody` with one line that names the place and the reason.
     """
     try:
-        body = strip_byte_order_mark(body)
-        body.decode()  # msgspec does not check text that it keeps raw
+        body = decode_text(body).encode()
         try:
             return msgspec.json.decode(body, type=type)
         except msgspec.ValidationError as error:
@@ -58,7 +57,7 @@ def decode[T](body: bytes, type: type[T], what: str, *, is_part: bool = False) -
             return msgspec.json.decode(body, type=type, strict=False)
     except msgspec.ValidationError as error:
         raise BadBody(_explain(str(error), what)) from None
-    except (msgspec.DecodeError, UnicodeDecodeError, UndecodableText) as error:
+    except (msgspec.DecodeError, UndecodableText) as error:
         if not body.strip():
             raise BadBody(f"The {what} is missing.") from None
         place = "" if is_part else f" {_syntax_error_position(body, error)}"
@@ -86,11 +85,8 @@ def optional_time(milliseconds: int | None) -> Timestamp | msgspec.UnsetType:
 def _syntax_error_position(body: bytes, error: Exception) -> str:
     if isinstance(error, UndecodableText):
         return error.problem
-    if isinstance(error, UnicodeDecodeError):
-        at, reason = error.start, "this is not UTF-8"
-    else:
-        match = _MALFORMED.search(str(error))
-        at, reason = (int(match[2]), match[1]) if match else (len(body), "the end is missing")
+    match = _MALFORMED.search(str(error))
+    at, reason = (int(match[2]), match[1]) if match else (len(body), "the end is missing")
     before = body[:at].decode(errors="replace")
     column = len(before) - before.rfind("\n")
     return f"Line {before.count(chr(10)) + 1}, column {column}: {reason}."

@@ -278,6 +278,7 @@ def test_an_exported_job_keeps_its_remarks(studio: Studio, tmp_path: Path) -> No
     ("file", "content", "words"),
     [
         ("flamenco-manager.yaml", b"a: b\n  c: [", "not valid YAML in line 2"),
+        ("flamenco-manager.yaml", b"a: b\nc: b\xfcro", "Line 2 is not valid UTF-8"),
         ("flamenco-manager.yaml", b"- a list", "not a configuration of Flamenco 3"),
         ("flamenco-manager.yaml", b"database: elsewhere.sqlite", "elsewhere.sqlite does not exist"),
         ("flamenco-manager.yaml", rb'shared_storage_path: "S:\new"', "single quotes"),

@@ -185,17 +185,15 @@ async def test_the_error_of_a_failed_script_is_shown(
     assert "(broken.js" in caught.value.problem
 
 
-async def test_a_script_may_have_another_encoding_but_must_be_text(
+async def test_a_script_may_be_utf_16_but_not_in_a_code_page(
     compiler: JobCompiler, scripts: Path
 ) -> None:
-    script = b'const JOB_TYPE = { label: "%b", settings: [] };'
-    (scripts / "latin.js").write_bytes(script % b"\xe9")
-    (scripts / "wide.js").write_bytes((script % b"e").decode().encode("utf-16"))
-    (scripts / "broken.js").write_bytes(b"\n" + script % b"\x81")
-    assert (await compiler.job_type("latin")).label == "é"
-    assert (await compiler.job_type("wide")).label == "e"
-    with pytest.raises(ScriptFailed, match="Line 2 "):
-        await compiler.job_type("broken")
+    script = '\nconst JOB_TYPE = { label: "é", settings: [] };'
+    (scripts / "wide.js").write_text(script, "utf-16")
+    (scripts / "latin.js").write_text(script, "cp1252")
+    assert (await compiler.job_type("wide")).label == "é"
+    with pytest.raises(ScriptFailed, match="Line 2 is not valid UTF-8"):
+        await compiler.job_type("latin")
 
 
 async def test_byte_order_marks_hash_bangs_and_dos_line_ends_are_accepted(

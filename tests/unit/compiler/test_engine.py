@@ -263,7 +263,8 @@ def test_a_module_is_run_once() -> None:
         ),
         (
             "./lib/none",
-            'Invalid module: "./lib/none" is not in the scripts folder (test.js, line 2)',
+            'Invalid module: "./lib/none" is not in the scripts folder, or is not saved as UTF-8 '
+            "(test.js, line 2)",
         ),
         ("C:\\\\x", "leads out of the scripts folder"),
         ("node:path", "Invalid module"),

@@ -209,7 +209,7 @@
       const wanted = toText(name);
       if (Object.hasOwn(native, wanted)) return native[wanted];
       const file = locate(folder === "." ? "" : folder, wanted);
-      if (file === undefined) throw new GoError(`Invalid module: "${wanted}" is not in the scripts folder`);
+      if (file === undefined) throw new GoError(`Invalid module: "${wanted}" is not in the scripts folder, or is not saved as UTF-8`);
       return load(file);
     };
   }

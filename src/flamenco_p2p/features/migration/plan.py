@@ -291,7 +291,9 @@ def read_configuration(folder: Path) -> dict[str, Any]:
         file = yaml.load(text, _TextLoader) or {}  # noqa: S506 -- it is a safe one
     except OSError as error:
         raise Refused(f"{path} cannot be read: {error.strerror}.") from None
-    except (yaml.YAMLError, UndecodableText, RecursionError) as error:
+    except UndecodableText as error:
+        raise Refused(f"{path} cannot be read: {error.problem}", remedy=error.remedy) from None
+    except (yaml.YAMLError, RecursionError) as error:
         mark = getattr(error, "problem_mark", None)
         place = "" if mark is None else f" in line {mark.line + 1}"
         remedy = _QUOTES_REMEDY if "escape" in str(error) else "Correct the file."
