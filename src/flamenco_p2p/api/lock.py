@@ -15,11 +15,9 @@ from flamenco_p2p.api.membership import require_other_manager
 from flamenco_p2p.api.request_context import FARM, Farm, caller_of, context_of
 from flamenco_p2p.common import errors
 from flamenco_p2p.common.errors import Conflict, Gone, NotAllowed, Unknown
-from flamenco_p2p.common.text import list_some
 from flamenco_p2p.config import parse_host
 from flamenco_p2p.farm.decisions import is_removed
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
-from flamenco_p2p.farm.levels import LOCKING
 from flamenco_p2p.farm.lock import LINK_PREFIX, AdmittedMachine, LinkRole, Role
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.lock import Applicant, printable_name
@@ -82,29 +80,19 @@ def _role_in_words(request: web.Request) -> LinkRole:
 
 async def _machines(farm: Farm) -> tuple[wire.ShownMachine, ...]:
     nodes = {format_id(node.id): node for node in farm.cluster.view().nodes}
-    machines = [*(farm.lock.access.machines or await farm.manager.access.members()).items()]
-    listed = {machine.node for _, machine in machines}
-    outdated = {format_id(node) for node in _outdated(farm)}
-    too_old = sorted(outdated - listed)  # These nodes are too old even to be listed as members.
-    machines += [(b"", AdmittedMachine(node=node, name=nodes[node].name)) for node in too_old]
+    machines = farm.lock.access.machines or await farm.manager.access.members()
     _, known, _ = await farm.reads.identity()
     forgotten = {format_id(node) for node, _, key in known if is_removed(key)} - nodes.keys()
     shown = (
         wire.ShownMachine(
-            id=key.hex(), node=one.node, fingerprint=fingerprint(key) if key else "",
+            id=key.hex(), node=one.node, fingerprint=fingerprint(key),
             name=nodes[one.node].name if one.node in nodes else one.name,
-            online=one.node in nodes and nodes[one.node].online, outdated=one.node in outdated,
+            online=one.node in nodes and nodes[one.node].online,
             outside=one.outside, replaced=one.node in forgotten, temporary=one.temporary,
         )
-        for key, one in machines
+        for key, one in machines.items()
     )  # fmt: skip
     return tuple(sorted(shown, key=lambda one: one.name.casefold()))
-
-
-def _outdated(farm: Farm) -> dict[NodeId, str]:
-    """Return the names of the connected nodes that cannot encrypt."""
-    peers = farm.transport.peers.best_connections()
-    return {peer.node: peer.name for peer in peers if peer.peer_greeting.feature < LOCKING}
 
 
 def _effects(farm: Farm) -> tuple[str, ...]:
@@ -134,12 +122,6 @@ def is_found_nearby(farm: Farm) -> bool:
 
 async def lock_farm(request: web.Request, farm: Farm, body: wire.Locking) -> wire.LockedFarm:
     context = context_of(request)
-    if outdated := _outdated(farm):
-        raise Conflict(
-            f"The farm cannot be locked while {list_some(sorted(outdated.values()))} "
-            f"{'runs' if len(outdated) == 1 else 'run'} an older flamenco-p2p.",
-            remedy="Update it there first.",
-        )
     address, caller = context.client_address, caller_of(request)
     if context.forwarded and not caller.checked:
         caller = wire.parse_caller(request.headers.get(wire.CALLER_HEADER, ""), via=b"")

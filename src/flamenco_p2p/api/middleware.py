@@ -21,13 +21,11 @@ from flamenco_p2p.common import errors
 from flamenco_p2p.common.errors import FarmError, NotAllowed, TemporarilyUnavailable, WrongNode
 from flamenco_p2p.farm.ids import parse_id
 from flamenco_p2p.farm.journal import CURRENT_REQUESTER, Requester
-from flamenco_p2p.manager.jobs.control import OlderMembers
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
 from flamenco_p2p.rules.secrets import Secrets
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
 from flamenco_p2p.wire.farm_info import Error
 from flamenco_p2p.wire.json import BadBody, decode
-from flamenco_p2p.wire.older_nodes import update_advice
 from flamenco_p2p.wire.route import Routing
 from flamenco_p2p.wire.tasks import KEEP_RUNNING
 
@@ -53,9 +51,6 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
         return await handler(request)
     except TemporarilyUnavailable as error:
         return _unavailable_response(request, error)
-    except OlderMembers as error:
-        older = request.app[FARM].cluster.older_members()
-        return error_response(error.status, f"{error} {update_advice(older)}".rstrip())
     except FarmError as error:
         is_page = request.headers.get("Accept", "").startswith("text/html,application/xhtml+xml")
         if is_page and isinstance(error, NotAllowed):

@@ -44,7 +44,7 @@ def lock(*, yes: bool) -> None:
     _print_machines(state)
     for effect in state.effects:
         print_line(effect)
-    if not yes and not any(one.outdated for one in state.machines):
+    if not yes:
         confirm("Lock the farm?")
     seen = None if yes else tuple(one.id for one in state.machines)
     link = call(routes.LOCK_FARM, body=wire.Locking(machines=seen)).link
@@ -310,8 +310,6 @@ def _fingerprint(one: _Entry) -> str:
 
 
 def _state_of(one: wire.ShownMachine) -> str:
-    if one.outdated:
-        return "must be updated first"
     if one.replaced:
         return "not connected, replaced: the next lock leaves it out"
     kinds = ["outside"] * one.outside + ["temporary"] * one.temporary

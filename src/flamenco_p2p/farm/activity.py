@@ -13,7 +13,7 @@ class Cause(StrEnum):
     SCENE = causes.SCENE  # it cannot be rendered, so the job was stopped
     OTHER = ""
 
-    # People's requests; stored from the level `CAUSES` on.
+    # People's requests.
     PAUSED = "paused"
     CANCELED = "canceled"
     MARKED_FAILED = "marked-failed"

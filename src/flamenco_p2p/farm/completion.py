@@ -79,14 +79,11 @@ class Completion(Struct, frozen=True, omit_defaults=True):
     """`peak_bytes`: 0 if unknown; `times`: None if unknown; `notices`: what the result lacks.
 
     `remarks`: the same for older versions; only `rules/released_sentences` reads and writes it.
-    `holds`: without its lists; from the level `HOLDS` on. `skipped`: how many of its frames existed
-    already, as after an interruption; from the level `SKIPPED_FRAMES` on. `undivided`: its
-    slices have made nothing, as their image cannot be divided; from `UNDIVIDED_IMAGES` on.
-    `reads`: what its scripts have looked for besides the copied files; from `SCRIPT_READS` on.
-    `kept`: its only frame is that of an earlier version; from `KEPT_FRAMES` on.
-    `keys`: those of its frames that are known. `opened`: in a shared folder, the .blend and then
-    its libraries. Both exist from `FRAME_KEYS` on, like `raw_passes`.
-    `kept_scene`: from `KEPT_SCENES` on.
+    `holds`: without its lists. `skipped`: how many of its frames existed already, as after an
+    interruption. `undivided`: its slices have made nothing, as their image cannot be divided.
+    `reads`: what its scripts have looked for besides the copied files. `kept`: its only frame is
+    that of an earlier version. `keys`: those of its frames that are known. `opened`: in a shared
+    folder, the .blend and then its libraries.
     """
 
     peak_bytes: int = 0

@@ -41,13 +41,11 @@ class FinishedFrames(Struct, frozen=True, kw_only=True):
     """What a later version can keep of a job.
 
     `blender`: the series that has rendered it, if known. `lacks_blender`: no machine has that now.
-    `level`: that of the farm.
     """
 
     frames: list[FinishedFrame]
     settings: dict[str, Any]
     lacks_blender: bool
-    level: int = 0
     blender: str = ""
 
 

@@ -408,8 +408,7 @@ class LiveState:
         | events.JobChanged
         | events.JobRemoved
         | events.TasksReady
-        | events.SettingsChanged
-        | events.LevelRaised,
+        | events.SettingsChanged,
     ) -> None:
         match event:
             case events.WorkerChanged(worker=worker):
@@ -434,8 +433,6 @@ class LiveState:
                     self._wake_ups.wake(WORK_AVAILABLE)
             case events.JobRemoved(job=job_id):
                 self._remove_job(job_id)
-            case events.LevelRaised(level=level):
-                self.versions.follow_level(level)
             # Waiting workers are also woken by a changed setting, which may have ended the pause of
             # the whole farm.
             case events.TasksReady() | events.SettingsChanged():

@@ -14,10 +14,8 @@ from flamenco_p2p.common.errors import Conflict, NotAllowed, Refused, Unknown
 from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.farm.decisions import ChangeAccess, is_removed
 from flamenco_p2p.farm.ids import format_id, parse_id
-from flamenco_p2p.farm.levels import LOCKING
 from flamenco_p2p.farm.lock import Access, AdmittedMachine, Link, LinkRole
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
-from flamenco_p2p.manager.jobs.control import require_level
 from flamenco_p2p.rules import lock as rules
 
 MAX_LINKS: Final = 1000
@@ -92,8 +90,6 @@ class AccessChanges(ManagerPart):
         async with self._locking:
             if (await self.access()).locks:
                 return
-            remedy = "Update them first, or “Remove” them (`flamenco-p2p forget`)."
-            await require_level(self._reads, LOCKING, remedy)
             machines = await self.members()
             for key, machine in machines.items():
                 if seen is not None and key != own_key and key.hex() not in seen:

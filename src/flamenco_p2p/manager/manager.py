@@ -311,9 +311,7 @@ class Manager:
         self.job_control = control = JobControl(context)
         self.keeping = keeping = Keeping(context, thumbnails)
         self.kept_thumbnails = KeptThumbnails(context, thumbnails)
-        self.job_submission = JobSubmitter(
-            context, node.compiler, self.condition_changes, control, keeping
-        )
+        self.job_submission = JobSubmitter(context, node.compiler, self.condition_changes, keeping)
         self.job_removal = JobRemoval(context, node.shaman)
         self.rerendering = Rerendering(context, node.compiler)
         self.final_videos = FinalVideos(context)

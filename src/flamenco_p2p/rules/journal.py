@@ -100,12 +100,8 @@ class JournalAction(NamedTuple):
     name: str = ""
 
 
-def journal_action(decision: d.AnyDecision, level: int, *, by_person: bool) -> JournalAction | None:
-    """Return what the journal records about a decision, or None if it records nothing.
-
-    Each member stores the entry, so all versions that work at this `level` must return the same
-    texts.
-    """
+def journal_action(decision: d.AnyDecision, *, by_person: bool) -> JournalAction | None:
+    """Return what the journal records about a decision, or None if it records nothing."""
     if isinstance(decision, jd.RequestDeletion):
         # Permanent deletion is recorded even if no person has asked for it: the farm does it by
         # itself some days after a person has deleted the job.
@@ -123,7 +119,7 @@ def journal_action(decision: d.AnyDecision, level: int, *, by_person: bool) -> J
         return JournalAction("edited", decision.job, " and ".join(decision.edit.values))
     if (deed := _SIMPLE_ACTIONS.get(type(decision))) is not None:
         return JournalAction(deed, getattr(decision, "job", getattr(decision, "worker", b"")))
-    return _job_action(decision) or _farm_action(decision, level)
+    return _job_action(decision) or _farm_action(decision)
 
 
 def _job_action(decision: d.AnyDecision) -> JournalAction | None:
@@ -153,7 +149,7 @@ def _job_action(decision: d.AnyDecision) -> JournalAction | None:
             return None
 
 
-def _farm_action(decision: d.AnyDecision, level: int) -> JournalAction | None:
+def _farm_action(decision: d.AnyDecision) -> JournalAction | None:
     match decision:
         case d.RequestWorkerStatus(worker=worker, status=status):
             return JournalAction("worker-status", worker, status)
@@ -162,7 +158,7 @@ def _farm_action(decision: d.AnyDecision, level: int) -> JournalAction | None:
         case d.RemoveTag(tag=tag):
             return JournalAction("tag-removed", tag)
         case d.ChangeSettings(values=values):
-            changes = (_describe_setting(key, text, level) for key, text in values.items())
+            changes = (_describe_setting(key, text) for key, text in values.items())
             return JournalAction("settings", detail=", ".join(changes))
         case d.ChangeAccess(deed=deed, name=name, detail=detail) if deed:
             return JournalAction(deed, detail=detail, name=name)
@@ -176,18 +172,18 @@ def _tasks(count: int) -> str:
     return "a task" if count == 1 else f"{count} tasks"
 
 
-def _describe_setting(key: str, text: str | None, level: int) -> str:
+def _describe_setting(key: str, text: str | None) -> str:
     """Return a change of a setting in words; secret and unknown settings show no value."""
     if text is None:
         return f"{key} back to what it is without being set"
     known = SETTINGS.get(key)
-    if known is None or known.secret or known.level > level:
+    if known is None or known.secret:
         return key
     return f"{key} to {shorten(text.strip(QUOTES))}"
 
 
 def describe_action(deed: str, name: str, detail: str) -> tuple[str, str]:
-    """Return the topic and the description of an action, even if a newer version defined it."""
+    """Return the topic and the description of an action."""
     key, value = read_setting(detail if deed == "settings" else "")
     if (hook := key.removeprefix(HOOK_PREFIX)) != key:
         what = "the provider of machines" if hook == PROVIDER else f"the hook “{hook}”"

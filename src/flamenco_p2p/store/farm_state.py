@@ -220,7 +220,7 @@ class FarmState:
 
     def _write_journal(self, decision: AnyDecision, asker: Requester | None) -> None:
         work = self._work
-        if (action := journal_action(decision, work.level, by_person=asker is not None)) is None:
+        if (action := journal_action(decision, by_person=asker is not None)) is None:
             return
         asker = asker or Requester("", "")
         name, submitter = self.db.execute(FARM["name_of"], (action.about,)).fetchone() or ("", "")

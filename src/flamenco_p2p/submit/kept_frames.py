@@ -30,7 +30,6 @@ from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.checks import CheckedFrame
 from flamenco_p2p.farm.files import Blob, OutputFile, Retouches
 from flamenco_p2p.farm.kept import MAX_LIST_BYTES, FinishedFrame, FrameFiles, Keep, Origin
-from flamenco_p2p.farm.levels import CHECK_FOLDERS
 from flamenco_p2p.files.check_copies import copies_folder, copy_beside, places_of_copies
 from flamenco_p2p.files.partial_files import partial_path
 from flamenco_p2p.files.video_frames import suits_video
@@ -101,7 +100,6 @@ class KeptFrameFiles:
     checked: list[CheckedFrame] = field(default_factory=list)
     unsuited: set[int] = field(default_factory=set)
     # This is the version of the farm's tables, which tells what its workers can do.
-    _level: int = 0
 
     async def add_to_job(self) -> list[int]:
         """Add the old files to the job's field `keep`, and return the frames that cannot be kept.
@@ -167,7 +165,6 @@ class KeptFrameFiles:
         async with FarmClient(context.url()) as farm:
             earlier = await farm.call(routes.FETCH_FINISHED_FRAMES, job_id, fresh=True)
             made = {one["path"]: one async for one in farm.job_outputs(job_id)}
-        self._level = earlier.level
         folder = await asyncio.to_thread(self._earlier_folder, job_id)
         old = _absolute(earlier.settings, folder or OUTPUTS_REFERENCE)
         if not earlier.frames or not rules.has_same_files(old, new):
@@ -361,11 +358,10 @@ class KeptFrameFiles:
     def _places_of_copies(self, pictures: list[Path]) -> dict[Path, Path]:
         """Choose the paths of the old pictures that newly rendered frames are checked with. Blocks.
 
-        They get a hidden folder beside the .blend if possible. Older workers only look for them
-        beside the new pictures.
+        They get a hidden folder beside the .blend if possible. Otherwise they lie beside the
+        new pictures.
         """
-        blendfile = self._job["settings"].get("blendfile")
-        if blendfile and self._level >= CHECK_FOLDERS:
+        if blendfile := self._job["settings"].get("blendfile"):
             folder = copies_folder(blendfile, self._job_id)
             with suppress(OSError):  # The scene's folder may be read-only.
                 folder.mkdir(exist_ok=True)

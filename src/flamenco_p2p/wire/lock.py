@@ -24,7 +24,7 @@ _Short = Annotated[bytes, Meta(max_length=64)]
 
 
 class ShownMachine(Struct, frozen=True, kw_only=True):
-    """A machine that is admitted, or would be. `id`: its key. `outdated`: update it first.
+    """A machine that is admitted, or would be. `id`: its key.
 
     `replaced`: a newer machine of its name has its place, so the next lock leaves it out.
     """
@@ -34,7 +34,6 @@ class ShownMachine(Struct, frozen=True, kw_only=True):
     name: str
     fingerprint: str
     online: bool
-    outdated: bool
     outside: bool
     replaced: bool = False
     temporary: bool = False

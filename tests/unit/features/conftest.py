@@ -1,4 +1,3 @@
 """The features share the fixture `farm` with the manager."""
 
 from tests.unit.manager.conftest import farm as farm
-from tests.unit.manager.conftest import level as level

@@ -6,20 +6,13 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.store.tables import newest_level
 from tests.unit.manager.small_farm import SmallFarm, small_farm
 
 
 @pytest.fixture
-def level() -> int:
-    """The level of `farm`. A test of an older one has `level` among its parameters."""
-    return newest_level()
-
-
-@pytest.fixture
-async def farm(tmp_path: Path, level: int) -> AsyncIterator[SmallFarm]:
+async def farm(tmp_path: Path) -> AsyncIterator[SmallFarm]:
     """A manager without jobs and workers."""
-    async with small_farm(tmp_path, level=level) as farm:
+    async with small_farm(tmp_path) as farm:
         yield farm
 
 

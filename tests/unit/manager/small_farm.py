@@ -35,7 +35,6 @@ from flamenco_p2p.manager.manager import Management, Manager
 from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.store.payloads import collect_changes
 from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.cluster.replicas import alone
 
@@ -187,11 +186,11 @@ class SmallFarm:
 
 @asynccontextmanager
 async def small_farm(
-    folder: Path, *, level: int | None = None, reads_type: type[FarmReads] = FarmReads, **more: Any
+    folder: Path, *, reads_type: type[FarmReads] = FarmReads, **more: Any
 ) -> AsyncIterator[SmallFarm]:
     """Open the farm in a folder, new or not, while the context lasts.
 
-    `level`: of its tables; None: the newest one. `more`: further arguments of `Management`.
+    `more`: further arguments of `Management`.
     """
     nodes: list[NodeView] = []
     async with alone(folder) as member:
@@ -213,7 +212,6 @@ async def small_farm(
             nodes=lambda: nodes, **({"publish": lambda _: None} | more),
         )  # fmt: skip
         try:
-            await member.replica.propose(d.RaiseLevel(level=level or newest_level()))
             await management.reload()
             await management.start_managing()
             yield SmallFarm(member.replica, reads, management, logs, bus, nodes)

@@ -1,7 +1,4 @@
-"""With nonsense for every sentence of the table, the farm decides as before.
-
-Level 14 stores only released sentences. At level 15 it must not need them.
-"""
+"""With nonsense for every sentence of the table, the farm decides as before."""
 
 import pytest
 
@@ -12,24 +9,17 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.decisions import SetWorkerStatus
 from flamenco_p2p.farm.ids import TaskKey, format_id
 from flamenco_p2p.farm.job_reports import RepairKind
-from flamenco_p2p.farm.levels import CAUSES
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.rules.errors import join_errors
 from flamenco_p2p.rules.jobs.job_summary import job_summary
-from flamenco_p2p.rules.released_sentences import SENTENCES, error_activity, warning_sentence
+from flamenco_p2p.rules.released_sentences import error_activity, warning_sentence
 from flamenco_p2p.store.reads.history import TaskHistory, Timeline
-from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.queue.test_pause_tasks import OVERWRITES, after_its_test
 from tests.unit.manager.small_farm import Task
 from tests.unit.manager.work.test_second_attempts import CHECKOUT, HOME, Machine, owners
 from tests.unit.notices import speak_nonsense
 from tests.unit.rules.frames.looks import GOOD, garbage
-
-
-@pytest.fixture(params=[CAUSES - 1, newest_level()])
-def level(request):
-    return request.param
 
 
 @pytest.fixture(autouse=True)
@@ -45,23 +35,22 @@ async def fail(farm, worker, task, part):
     await farm.manager.dispatch.report(worker, task, update)
 
 
-async def test_a_job_waits_for_the_approval_of_its_test(farm, level):
+async def test_a_job_waits_for_the_approval_of_its_test(farm):
     job, anna = await after_its_test(farm)
     shown = await farm.shown(job)
     assert (shown.status, shown.cause) == (JobStatus.PAUSED, Cause.TEST_FRAMES)
-    assert (shown.activity == SENTENCES[Cause.TEST_FRAMES]) == (level < CAUSES)
     assert await farm.gets(anna) is None
 
 
 @pytest.mark.parametrize("code", [causes.STOPPED_REPORTING, causes.RESTARTED])
-async def test_only_the_attempt_of_a_silent_machine_is_resumed(farm, level, code):
+async def test_only_the_attempt_of_a_silent_machine_is_resumed(farm, code):
     await farm.job(Task())
     anna = await farm.worker(node=HOME)
     given = await farm.manager.dispatch.long_poll(anna)
     lost = SetWorkerStatus(worker=anna, status=WorkerStatus.ERROR, notice=Notice(code))
     await farm.replica.propose(lost)
     [attempt] = await TaskHistory(farm.reads).attempts(given.task)
-    assert (attempt.cause.code, attempt.message == SENTENCES[code]) == (code, level < CAUSES)
+    assert attempt.cause.code == code
     answer = await farm.manager.dispatch.renew(anna, given.task)
     assert answer.may_keep_running == (code == causes.STOPPED_REPORTING)
     if answer.may_keep_running:

@@ -12,8 +12,7 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import AnyDecision, Applied
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import FailTask
-from flamenco_p2p.farm.jobs import SetMember
-from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
+from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.lock import Applicant
 from flamenco_p2p.manager.work.claims import Extra
 from flamenco_p2p.wire.tasks import TaskUpdate
@@ -92,19 +91,6 @@ async def test_tasks_that_another_manager_has_assigned_are_not_tried_one_by_one(
     index = farm.replica.applied_index
     assert await farm.gets(bert) == TaskKey(job, 5)
     assert farm.replica.applied_index == index + 1
-
-
-async def test_a_set_that_another_manager_has_resumed_pauses_no_later_job(farm: SmallFarm) -> None:
-    member = SetMember(id="5e700000-0000-4000-8000-000000000001", name="chair", size=2)
-    job, manager = await farm.job(Task(), in_set=member), farm.manager
-    spec, request = (await farm.shown(job)).spec, clock.fresh_request_id()
-    await manager.job_control.set_status_of_set(member.id, JobStatus.PAUSED, "", request)
-    await farm.management.stop_managing()
-    await farm.replica.propose(
-        jd.SetDesiredState(job=job, desired=DesiredState.ACTIVE, activity="")
-    )
-    await farm.management.start_managing()
-    assert await farm.manager.job_submission._desired_state(spec) is DesiredState.ACTIVE
 
 
 async def elect_again(farm: SmallFarm) -> None:

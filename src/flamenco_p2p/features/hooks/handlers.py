@@ -15,8 +15,6 @@ from flamenco_p2p.common.errors import Conflict, Refused, Unknown
 from flamenco_p2p.farm.decisions import ChangeSettings, SaveHookProgress
 from flamenco_p2p.farm.hooks import HOOK_PREFIX, Hook, HookProgress
 from flamenco_p2p.farm.ids import RequestId, format_id, parse_id
-from flamenco_p2p.farm.levels import FAIR_FAILURES
-from flamenco_p2p.manager.jobs.control import require_level
 from flamenco_p2p.rules import hooks as rules
 from flamenco_p2p.store.reads.hooks import log_state, next_events, stored_progress
 from flamenco_p2p.wire.hooks import HookList, HookReport, ShownHook
@@ -33,7 +31,6 @@ def _all(farm: Farm) -> dict[str, Hook]:
 async def save_hook(farm: Farm, name: str, body: Hook, key: RequestId) -> None:
     """Add a hook for the events from now on, or replace one, which keeps its waiting events."""
     name, hook, known = rules.check_name(name), rules.check_hook(body), _all(farm)
-    await require_level(farm.reads, FAIR_FAILURES)
     if hook.node and hook.node not in {format_id(node.id) for node in farm.cluster.nodes()}:
         raise Refused("The farm has no such machine.", remedy="See `flamenco-p2p nodes`.")
     if name not in known and len(known) >= MAX_HOOKS:

@@ -13,7 +13,6 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.ids import JobId, TagId, parse_id
 from flamenco_p2p.farm.jobs import JobSpec
 from flamenco_p2p.farm.journal import requested_by
-from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import (
     AttemptOutcome,
     DesiredState,
@@ -84,8 +83,8 @@ class JobImports(ManagerPart):
             )
         elif moved.status is JobStatus.FAILED:
             await self._proposer.propose(jd.FailJob(job=job, epoch=1, activity=moved.activity))
-            if await self._reads.level() >= FAIR_FAILURES:  # people have seen it in Flamenco
-                await self._proposer.propose(jd.DismissFailure(job=job))
+            # People have seen the failure in Flamenco.
+            await self._proposer.propose(jd.DismissFailure(job=job))
 
 
 def _spec(job: MovedJob) -> JobSpec:

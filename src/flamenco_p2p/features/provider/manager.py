@@ -26,13 +26,11 @@ from flamenco_p2p.farm.events import TaskChanged, WorkerChanged
 from flamenco_p2p.farm.hooks import HOOK_PREFIX, PROVIDER, Hook
 from flamenco_p2p.farm.ids import JobId, RequestId, WorkerId, format_id
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.features.provider import rules
 from flamenco_p2p.features.provider.rules import Demand, Ledger, rough_duration
 from flamenco_p2p.manager.context import ManagerPart
-from flamenco_p2p.manager.jobs.control import require_level
 from flamenco_p2p.manager.queue.forecast import Forecast
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.manager.workers.availability import FileAvailability
@@ -96,7 +94,6 @@ class ProviderRequests(ManagerPart):
 
     async def save(self, hook: Hook, request: RequestId) -> None:
         hook, looked_ms = check_hook(hook), clock.now_ms() - _SETTING_MS
-        await require_level(self._reads, FAIR_FAILURES)
         if (node := self._node_of(hook)) is None or node.temporary:
             raise Refused(
                 "A permanent machine of the farm has to call the provider.",

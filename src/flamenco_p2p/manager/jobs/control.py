@@ -39,7 +39,6 @@ from flamenco_p2p.farm.ids import (
 )
 from flamenco_p2p.farm.jobs import Job, JobEdit, Overrides, Task
 from flamenco_p2p.farm.journal import requested_by
-from flamenco_p2p.farm.levels import DEVICE_NEEDS, EARLIER_END, LATEST_REQUESTS, OVERRIDES
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.manager.context import ManagerPart, find_job, find_task
 from flamenco_p2p.manager.files.shaman_storage import ShamanStorage
@@ -49,8 +48,6 @@ from flamenco_p2p.rules.jobs import status as rules
 from flamenco_p2p.rules.jobs.approval import is_in_review
 from flamenco_p2p.rules.jobs.final_video import is_last_task
 from flamenco_p2p.rules.jobs.job_sets import affected_statuses
-from flamenco_p2p.store.apply.jobs import level_for
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.lists import JobQuery
 from flamenco_p2p.system.background import run_together
 
@@ -70,8 +67,6 @@ TASK_OUTCOMES = {
 }
 MAX_REMOVAL_S = 0.5
 FIRST_BACKOFF_MS, MAX_BACKOFF_MS = 1000, 600_000
-_LEVEL_WAIT_S = 5.0  # A new farm needs a moment to raise its tables to the newest version.
-_LEVEL_POLL_S = 0.05
 
 
 class NoSuchJobs(Refused):
@@ -91,34 +86,9 @@ class NoSuchTag(Refused):
         super().__init__("There is no such tag.", remedy="Look at the list of tags.")
 
 
-class OlderMembers(Conflict):
-    def __init__(self, remedy: str) -> None:
-        super().__init__(
-            "Some machines of the farm have an older flamenco-p2p that does not know this.",
-            remedy=remedy,
-        )
-
-
-async def require_level(reads: FarmReads, level: int, remedy: str = "Update them first.") -> None:
-    until_s = clock.steady_s() + _LEVEL_WAIT_S
-    while await reads.level() < level:
-        if clock.steady_s() > until_s:
-            raise OlderMembers(remedy)
-        await asyncio.sleep(_LEVEL_POLL_S)
-
-
-async def require_overrides_known(reads: FarmReads) -> None:
-    remedy = "Update them, or save the file with these values and submit that."
-    await require_level(reads, OVERRIDES, remedy)
-
-
 @dataclass(eq=False)
 class JobControl(ManagerPart):
     _requeue_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
-    # A *set* is a group of jobs that are submitted together. This remembers that a set was paused
-    # or canceled, for those of its jobs that arrive later. Once the farm's tables have the version
-    # `LATEST_REQUESTS`, they remember that instead.
-    desired_of_sets: dict[str, DesiredState | None] = field(default_factory=dict)
 
     async def job(self, job_id: JobId) -> Job:
         return await find_job(self._reads, job_id)
@@ -167,7 +137,7 @@ class JobControl(ManagerPart):
         """
         in_job = (one for one in self._claims.leases.values() if one.task.job == job)
         leases = [one for one in in_job if not tasks or one.task.no in tasks]
-        for one in leases if await self._reads.level() >= EARLIER_END else ():
+        for one in leases:
             if since_ms := self._live_state.absent_since_ms.get(one.worker):
                 decision = jd.HandBackTasks(
                     worker=one.worker, attempt=one.attempt, heard_ms=since_ms,
@@ -199,9 +169,7 @@ class JobControl(ManagerPart):
         await self.jobs_of_set(set_id)
         # The request is noted before the jobs are listed, so that a job that is being submitted is
         # either in the list or sees the note.
-        if await self._reads.level() < LATEST_REQUESTS:
-            self.desired_of_sets[set_id] = DESIRED.get(action) if action else None
-        elif action in rules.INITIAL_STATES:
+        if action in rules.INITIAL_STATES:
             note = jd.NoteSetRequest(set=set_id, status=status)
             await self._proposer.propose(note, request=derive_request_id(request, b"set"))
         jobs = await self.jobs_of_set(set_id)
@@ -219,20 +187,14 @@ class JobControl(ManagerPart):
         await self._proposer.propose(decision, request=request)
 
     async def edit(self, job_id: JobId, edit: JobEdit, request: RequestId) -> None:
-        """Change the editable fields of a job, such as its priority.
-
-        Raises `Unknown`, and `Conflict` while some members are too old for one of the fields.
-        """
+        """Change the editable fields of a job, such as its priority. Raises `Unknown`."""
         await self.job(job_id)
-        decision: AnyDecision = jd.EditJob(job=job_id, edit=edit)
         if not edit.values:
             return
-        # Members of every version understand `SetPriority`.
+        decision: AnyDecision = jd.EditJob(job=job_id, edit=edit)
         if edit.priority is not UNSET and len(edit.values) == 1:
+            # The journal names the new priority only for this decision.
             decision = jd.SetPriority(job=job_id, priority=edit.priority)
-        else:
-            remedy = f"Update them to change a job's {' and '.join(edit.values)}."
-            await require_level(self._reads, level_for(edit), remedy)
         await self._proposer.propose(decision, request=request)
 
     async def set_deleted(self, job_id: JobId, request: RequestId, *, deleted: bool) -> None:
@@ -311,21 +273,18 @@ class JobControl(ManagerPart):
     async def allow_cpu(self, job_id: JobId, request: RequestId) -> None:
         """Let machines without a suitable graphics card render a job with their processor.
 
-        Raises `Unknown`, and `Conflict` while the farm has members that do not know this choice.
+        Raises `Unknown`.
         """
         await self.job(job_id)
-        remedy = "Update them, or set the scene to CPU and submit it again."
-        await require_level(self._reads, DEVICE_NEEDS, remedy)
         decision = jd.AddDeviceNeed(job=job_id, device=DeviceNeed(cpu_allowed=True))
         await self._proposer.propose(decision, request=request)
 
     async def set_overrides(self, job_id: JobId, overrides: Overrides, request: RequestId) -> None:
         """Render the rest of a job with these overrides, restarting the frames that are running.
 
-        Raises `Unknown`, `Refused`, and `Conflict` while some members do not know overrides.
+        Raises `Unknown` and `Refused`.
         """
         job = await self.job(job_id)
-        await require_overrides_known(self._reads)
         settings = msgspec.json.decode(job.spec.settings or b"{}")
         check_changed_overrides(job.spec.overrides, overrides, settings or {})
         decision = jd.SetOverrides(job=job_id, overrides=overrides)

@@ -10,9 +10,7 @@ from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK, JobId, RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import ExtendJob
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.levels import FINAL_VIDEOS
 from flamenco_p2p.manager.context import ManagerPart, find_job
-from flamenco_p2p.manager.jobs.control import require_level
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.jobs import final_video as rules
 from flamenco_p2p.rules.jobs.scheduling import can_render
@@ -29,11 +27,6 @@ class FinalVideos(ManagerPart):
         Raises `Unknown`, `Refused` and `Conflict`.
         """
         key = TaskKey(job_id, FINAL_VIDEO_TASK)
-        await require_level(
-            self._reads,
-            FINAL_VIDEOS,
-            "Update them under “Machines” on the page (`flamenco-p2p status` names them).",
-        )
         # Without the lock, the second click of a double click would be refused.
         async with self._lock:
             job = await find_job(self._reads, job_id)

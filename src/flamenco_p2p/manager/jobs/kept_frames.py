@@ -18,10 +18,8 @@ from flamenco_p2p.farm.files import parse_blob
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, format_id, parse_id
 from flamenco_p2p.farm.jobs import Job, JobSpec
 from flamenco_p2p.farm.kept import FinishedFrames, Keep, KeptFrames, KeptFrom, Origin
-from flamenco_p2p.farm.levels import KEPT_FRAMES, RAW_PASSES
 from flamenco_p2p.files.artifacts.previews import Thumbnails
 from flamenco_p2p.manager.context import ManagerPart, find_job
-from flamenco_p2p.manager.jobs.control import require_level
 from flamenco_p2p.rules.files.file_names import validate_file_path
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.frames.kept import like_earlier, same_blender
@@ -30,7 +28,6 @@ from flamenco_p2p.store.reads.kept import KeptReads
 log = logging.getLogger(__name__)
 
 FILES_AT_ONCE: Final = 500
-_UPDATE: Final = "Update them under “Machines” on the page (`flamenco-p2p status` names them)."
 
 
 @dataclass(eq=False)
@@ -46,7 +43,6 @@ class Keeping(ManagerPart):
 
         Their paths are translated for this machine. Raises `Refused`.
         """
-        await require_level(self._reads, KEPT_FRAMES, _UPDATE)
         job, workers = await find_job(self._reads, job_id), self._live_state.workers.values()
 
         def here(path: str) -> str:
@@ -62,7 +58,6 @@ class Keeping(ManagerPart):
             settings={
                 key: here(one) if isinstance(one, str) else one for key, one in settings.items()
             },
-            level=await self._reads.level(),
             lacks_blender=chosen is not None and same_blender(job, workers) is None,
             blender=f"{chosen.major}.{chosen.minor}" if chosen else "",
         )
@@ -72,7 +67,6 @@ class Keeping(ManagerPart):
 
         The job also gets the Blender that has rendered these frames. Raises `Refused`.
         """
-        await require_level(self._reads, KEPT_FRAMES, _UPDATE)
         if not keep.files:
             raise Refused("Their files are not listed.", remedy="Submit the .blend with `submit`.")
         for file in (one for frame in keep.files for one in frame.results):
@@ -93,7 +87,7 @@ class Keeping(ManagerPart):
         """
         source = spec.finish_again.sources[0].job_id if spec.finish_again else ""
         earlier = await self._reads.job(JobId(parse_id(source) or b""))
-        if earlier is None or await self._reads.level() < RAW_PASSES:
+        if earlier is None:
             return structs.replace(spec, finish_again=UNSET)
         workers = self._live_state.workers.values()
         need = spec.blender if spec.keeps else like_earlier(spec.blender, earlier, workers)

@@ -16,7 +16,6 @@ from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.events import JobChanged, JobMerged
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_decisions import ExtendJob, FollowRequests
-from flamenco_p2p.farm.levels import LATEST_REQUESTS
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.system.background import repeat
@@ -78,7 +77,7 @@ class OutdatedResults(ManagerPart):
 
         `sets` collects the sets that were already handled, so that each is handled once.
         """
-        if (job := await self._reads.job(job_id)) and await self._reads.level() >= LATEST_REQUESTS:
+        if job := await self._reads.job(job_id):
             member = job.spec.in_set
             if member.id not in sets if member else job.desired is DesiredState.CANCELED:
                 await self._proposer.propose(FollowRequests(job=job_id))

@@ -19,12 +19,11 @@ from flamenco_p2p.farm.devices import OPTIX_DENOISER
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import DismissFailure
 from flamenco_p2p.farm.jobs import Attempt, FrameProgress, Job, Task
-from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.farm.workers import Worker
 from flamenco_p2p.features.provider.manager import ProviderRequests
 from flamenco_p2p.manager.context import ManagerPart, find_job, find_task
-from flamenco_p2p.manager.jobs.control import JobControl, require_level
+from flamenco_p2p.manager.jobs.control import JobControl
 from flamenco_p2p.manager.jobs.kept_frames import Keeping
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.queue.forecast import Forecast
@@ -411,7 +410,6 @@ class Repairs(ManagerPart):
     async def dismiss(self, job_id: JobId, request: RequestId) -> None:
         """Mark a failed job as needing no more attention. Raises `Unknown`, `Conflict`."""
         job = await self._control.job(job_id)
-        await require_level(self._reads, FAIR_FAILURES, "Update them, or delete the job.")
         if job.status is not JobStatus.FAILED:
             raise Conflict("The job has not failed.", remedy="Look at the job again.")
         await self._proposer.propose(DismissFailure(job=job_id), request=request)

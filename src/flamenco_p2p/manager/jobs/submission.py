@@ -20,31 +20,17 @@ from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.compiler.job_compiler import CompiledJob, JobCompiler
 from flamenco_p2p.compiler.messages import CompileRequest
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.decisions import Applied
 from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.jobs import NO_CHANGE, ConditionsChange, Job, JobSpec
 from flamenco_p2p.farm.kept import Keep
-from flamenco_p2p.farm.levels import (
-    CHECK_PLANS,
-    DRAWING_CARDS,
-    HOLDS,
-    LATEST_REQUESTS,
-    SETS,
-    SHARED_FILES,
-    VERSION_NUMBERS,
-)
-from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.manager.context import ManagerPart
-from flamenco_p2p.manager.jobs.control import JobControl, require_level, require_overrides_known
 from flamenco_p2p.manager.jobs.kept_frames import Keeping
 from flamenco_p2p.manager.queue.condition_changes import ConditionChanges
 from flamenco_p2p.rules.files.transfer_mode import OUTPUT_PATH_SETTING
 from flamenco_p2p.rules.jobs.blender_needs import has_drawing_card
-from flamenco_p2p.rules.jobs.job_sets import stopped_as
 from flamenco_p2p.rules.queue.waiting import combine
-from flamenco_p2p.store.reads.lists import JobQuery
 from flamenco_p2p.wire.jobs import parse_conditions_change
 
 
@@ -62,7 +48,6 @@ class Submission(Struct, frozen=True, kw_only=True):
 class JobSubmitter(ManagerPart):
     _compiler: JobCompiler
     _conditions: ConditionChanges
-    _control: JobControl
     _keeping: Keeping
     _being_submitted: dict[JobId, asyncio.Event] = field(default_factory=dict)
     # These are the output paths of the jobs that are being stored.
@@ -70,7 +55,6 @@ class JobSubmitter(ManagerPart):
 
     async def check(self, submission: Submission) -> None:
         """Compile a submission and discard the result. Raises what `submit` would."""
-        await self._require_sets_known(submission.spec)
         request = compile_request(
             submission.job, submission.spec, clock.now_ms(), submission.type_etag
         )
@@ -89,9 +73,6 @@ class JobSubmitter(ManagerPart):
         async with self._one_at_a_time(submission.job):
             if (known := await self._reads.job(submission.job)) is not None:
                 return known
-            await self._require_sets_known(submission.spec)
-            if submission.spec.overrides:
-                await require_overrides_known(self._reads)
             submission, created_ms = await self._with_kept_frames(submission), clock.now_ms()
             while not await self._store(submission, created_ms):
                 # The output path was taken. Job types put the time into it, so the next second
@@ -116,14 +97,6 @@ class JobSubmitter(ManagerPart):
             spec = structs.replace(spec, warnings=(*spec.warnings, str(why)), notices=notices)
         return structs.replace(submission, spec=spec, keep=keep if spec.keeps else None)
 
-    async def _require_sets_known(self, spec: JobSpec) -> None:
-        if spec.in_set:
-            remedy = (
-                "Update them under “Machines” on the page (`flamenco-p2p status` names them), or "
-                "submit the jobs one by one."
-            )
-            await require_level(self._reads, SETS, remedy)
-
     @asynccontextmanager
     async def _one_at_a_time(self, job: JobId) -> AsyncIterator[None]:
         while (other := self._being_submitted.get(job)) is not None:
@@ -137,12 +110,12 @@ class JobSubmitter(ManagerPart):
 
     async def _store(self, submission: Submission, created_ms: int) -> bool:
         """Compile and store a job; return False if another job has the same output path."""
-        job, submitted = submission.job, await self._within_level(submission.spec)
+        job, submitted = submission.job, submission.spec
+        if submitted.finish_again:
+            submitted = await self._keeping.with_blender_of_passes(submitted)
         request = compile_request(job, submitted, created_ms, submission.type_etag)
         async with self._compiler.compile(request) as compiled:
-            desired = await self._desired_state(submitted)
-            spec = structs.replace(_final_spec(submitted, compiled), desired=desired)
-            spec = await self._with_drawing_card(await self._with_shot(spec))
+            spec = self._with_drawing_card(self._with_shot(_final_spec(submitted, compiled)))
             conditions = await self._checked_conditions(submission, compiled)
             begin = jd.BeginJob(job=job, spec=spec, created_ms=created_ms)
             async with self._reserve(job, submitted.settings, spec.settings) as is_free:
@@ -165,53 +138,16 @@ class JobSubmitter(ManagerPart):
                 with suppress(FarmError):
                     await self._proposer.propose(jd.AbandonJob(job=job))
                 raise
-        if (now := await self._desired_state(submitted)) is not desired:
-            change = jd.SetDesiredState(job=job, desired=now, activity="", cause=Cause.OTHER)
-            await self._proposer.propose(change)
         return True
 
-    async def _within_level(self, spec: JobSpec) -> JobSpec:
-        """Return a job's spec without the features that the farm's tables cannot store yet.
-
-        The job still renders the same frames.
-        """
-        level = await self._reads.level()
-        if spec.finish_again:
-            spec = await self._keeping.with_blender_of_passes(spec)
-        levels = {"holds": HOLDS, "shared_files": SHARED_FILES, "check_plan": CHECK_PLANS}
-        return structs.replace(spec, **{name: UNSET for name in levels if level < levels[name]})
-
-    async def _with_drawing_card(self, spec: JobSpec) -> JobSpec:
+    def _with_drawing_card(self, spec: JobSpec) -> JobSpec:
         """Require a graphics card for an EEVEE job, if any suitable machine can draw on one."""
-        is_needed = (
-            spec.device.eevee
-            and has_drawing_card(spec, self._live_state.workers.values())
-            and await self._reads.level() >= DRAWING_CARDS
-        )
+        is_needed = spec.device.eevee and has_drawing_card(spec, self._live_state.workers.values())
         return structs.replace(spec, device=structs.replace(spec.device, draws_on_card=is_needed))
 
-    async def _with_shot(self, spec: JobSpec) -> JobSpec:
+    def _with_shot(self, spec: JobSpec) -> JobSpec:
         shot = self._live_state.versions.shot_for(spec)
-        if shot == spec.name or await self._reads.level() < VERSION_NUMBERS:
-            return spec
-        return structs.replace(spec, shot=shot)
-
-    async def _desired_state(self, spec: JobSpec) -> DesiredState:
-        """Return the state in which a new job starts, following earlier requests to its set.
-
-        A set consists of jobs that are submitted together. For example, a job that arrives after
-        its set was paused is paused, too. Once the farm's tables have the version
-        `LATEST_REQUESTS`, they do this instead.
-        """
-        if not (member := spec.in_set) or await self._reads.level() >= LATEST_REQUESTS:
-            return spec.desired
-        known = self._control.desired_of_sets
-        # The set may have been paused or canceled under an earlier manager, so that is inferred
-        # from the set's other jobs.
-        if member.id not in known:
-            ids, _ = await self._lists.job_ids(JobQuery(set_id=member.id))
-            known.setdefault(member.id, stopped_as(await self._lists.jobs(ids)))
-        return known[member.id] or spec.desired
+        return spec if shot == spec.name else structs.replace(spec, shot=shot)
 
     @asynccontextmanager
     async def _reserve(self, job: JobId, submitted: bytes, final: bytes) -> AsyncIterator[bool]:

@@ -1,7 +1,6 @@
 """Knows the shot and the version number of each job, and makes titles such as "shot v3" of them.
 
-The numbers are stored (`store/apply/versions`). While the farm's tables are older than
-`VERSION_NUMBERS`, they are counted in the order of submission, as older members do.
+The numbers are stored (`store/apply/versions`).
 """
 
 import re
@@ -11,13 +10,10 @@ from collections.abc import Iterable, Set
 from dataclasses import dataclass, field
 from typing import Final
 
-from msgspec import structs
-
 from flamenco_p2p import clock
 from flamenco_p2p.common.text import job_title
 from flamenco_p2p.farm.ids import JobId, format_id, short_id
 from flamenco_p2p.farm.jobs import JobSpec, ShotVersion
-from flamenco_p2p.farm.levels import VERSION_NUMBERS
 from flamenco_p2p.rules.jobs.shots import ShotFile, continues, shot_file
 
 # This many jobs with a changed title are remembered, which is as many jobs as the web page loads at
@@ -50,12 +46,8 @@ class JobVersions:
 
     def number(self, job: JobId) -> int:
         """Return a job's version number; 0 if the job is the only version that its shot has had."""
-        if (known := self._jobs.get(job)) is None:
-            return 0
-        places = self._shot_of(known).places
-        if known.number or len(places) == 1:
-            return known.number
-        return bisect_left(places, (known.created_ms, job)) + 1
+        known = self._jobs.get(job)
+        return known.number if known else 0
 
     def scene(self, job: JobId) -> str:
         """Return a job's scene if its shot's versions render different scenes; otherwise ""."""
@@ -130,15 +122,6 @@ class JobVersions:
         self._note_other_titles(shot, version, at if shot.is_mixed == was_mixed else 0)
         if not shot.places:
             del self._shots[version.shot, version.project]
-
-    def follow_level(self, level: int) -> None:
-        """Freeze the version numbers that were only counted so far, once the farm stores them.
-
-        `level` is the new version of the farm's tables. These freeze the same numbers when they
-        reach `VERSION_NUMBERS`.
-        """
-        for one in [*self._jobs.values()] if level >= VERSION_NUMBERS else ():
-            self.add(structs.replace(one, number=self.number(one.job)))
 
     def _shot_of(self, version: ShotVersion) -> _Shot:
         return self._shots[version.shot, version.project]

@@ -7,9 +7,7 @@ from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.ids import JobId, RequestId, format_id
 from flamenco_p2p.farm.job_decisions import SetConditions
 from flamenco_p2p.farm.jobs import NO_CHANGE, ConditionsChange, JobDependency
-from flamenco_p2p.farm.levels import CONDITIONS, DEADLINES
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_job
-from flamenco_p2p.manager.jobs.control import require_level
 from flamenco_p2p.rules.queue.shares import parse_amounts
 from flamenco_p2p.rules.settings.validation import shorten
 
@@ -55,10 +53,6 @@ class ConditionChanges(ManagerPart):
         """
         if change == NO_CHANGE:
             return
-        if change.done_by_ms is not None:
-            await require_level(self._reads, DEADLINES, "Update them, or leave out the deadline.")
-        remedy = "Update them; until then, pause the job and resume it by hand."
-        await require_level(self._reads, CONDITIONS, remedy)
         limits = parse_amounts(self._settings.now.limits)
         for name in change.limits or ():
             if name not in limits:

@@ -27,7 +27,6 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.deadlines import ComparedFrame, DeadlineOutlook, DeadlineState
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, format_task_id
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.levels import RESTARTED_HOLDS
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState
 from flamenco_p2p.farm.tasks import PackedTask, TaskRole
 from flamenco_p2p.farm.workers import Takes
@@ -284,8 +283,7 @@ class Deadlines(ManagerPart):
         own = own._replace(at_once=1.0)
         rest = own._replace(steps=min(own.steps, len(shot.remaining)), tasks=len(waiting))
         whole = own._replace(steps=len(shot.frames), tasks=len(frames), running_s=())
-        copies_again = await self._reads.level() >= RESTARTED_HOLDS
-        share_anew = rendered_share(structs.replace(job, steps_done=0), 0) if copies_again else 1.0
+        share_anew = rendered_share(structs.replace(job, steps_done=0), 0)
 
         def play(frame_s: float, anew: bool) -> float:  # noqa: FBT001 -- a callback
             if anew:

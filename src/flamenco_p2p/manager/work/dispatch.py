@@ -10,11 +10,9 @@ from msgspec import UNSET, structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.common.errors import Conflict, Unknown
-from flamenco_p2p.farm.devices import CPU_ALLOWED
 from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.jobs import Assignment, BatchTask, Tally
-from flamenco_p2p.farm.levels import BATCHES, DEVICE_NEEDS, SEVERAL_TASKS
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest, Worker
 from flamenco_p2p.manager.context import ManagerPart
@@ -162,8 +160,7 @@ class Dispatch(ManagerPart):
         says that the Blender has yet to show a frame of this job.
         """
         worker, assignment = self._live_state.worker(worker_id), None
-        # Older members allow only one task for each worker.
-        if not self._may_have_more(worker) or await self._reads.level() < SEVERAL_TASKS:
+        if not self._may_have_more(worker):
             return None
         # Further Blenders would distort the times of a second attempt.
         if worker_id in self._claims.extras:
@@ -464,10 +461,8 @@ class Dispatch(ManagerPart):
         task, present, _ = found
         if (job := await self._one_blender.expected(worker, task, present)) is None:
             return None
-        knows_devices = await self._reads.level() >= DEVICE_NEEDS
-        device = job.spec.device_of_frames if knows_devices else CPU_ALLOWED
         attempt = scheduling.reserved_attempt(claim.attempt, worker.id, task.key, task.epoch, job)
-        return Assignment.with_copied_files(job, task, attempt, device)
+        return Assignment.with_copied_files(job, task, attempt, job.spec.device_of_frames)
 
     # --- batches; see `rules/frames/batches`
 
@@ -503,7 +498,7 @@ class Dispatch(ManagerPart):
         `following` gets the commands of the first task and of the candidates, and returns the
         frames of those that can join.
         """
-        if size < 2 or first.checkout is None or await self._reads.level() < BATCHES:
+        if size < 2 or first.checkout is None:
             return first
         if (queue := self._ready_tasks.queue_of(claim.task.job)) is None:
             return first

@@ -15,7 +15,6 @@ from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AddDeviceNeed, FailTask, HandBackTasks
 from flamenco_p2p.farm.jobs import Job, Task
-from flamenco_p2p.farm.levels import DEVICE_NEEDS, FAIR_FAILURES
 from flamenco_p2p.manager.context import ManagerPart, find_task
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.workers.availability import CapableWorkers
@@ -67,7 +66,6 @@ class Failures(ManagerPart):
                 untried=len(others - {*failed_by}),
                 others=len(others),
                 doubtful=self._doubtful(tries, others, job, task.type),
-                may_repeat=await self._reads.level() >= FAIR_FAILURES,
                 done_by_others=await self._done_by_others(worker, task),
             )
             verdict = policy.judge_failure(facts, self._settings.now.thresholds)
@@ -163,7 +161,7 @@ class Failures(ManagerPart):
         False, and requeues nothing, if the same worker would get the task again.
         """
         worker = self._live_state.workers.get(worker_id)
-        if worker is None or not can_store(needs, await self._reads.level()):
+        if worker is None:
             return False
         known = job.spec.device
         if join_device_needs(known, needs) == known:
@@ -270,14 +268,6 @@ class Failures(ManagerPart):
             else:
                 decision = HandBackTasks(worker=lease.worker, attempt=lease.attempt, notice=why)
             await self._proposer.propose(decision, request=request)
-
-
-def can_store(need: DeviceNeed, level: int) -> bool:
-    """Return whether the farm's tables, at the version `level`, can store a need for devices.
-
-    If they cannot, the task that lacked the devices counts as an ordinary failure.
-    """
-    return level >= (FAIR_FAILURES if need.features or need.unfit else DEVICE_NEEDS)
 
 
 def _verdict_note(verdict: policy.FailureVerdict, cause: Cause, task: Task, stamp: str) -> str:

@@ -19,7 +19,6 @@ from flamenco_p2p.farm.events import JobRemoved, ThumbnailsCopied
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import JudgeFrames
 from flamenco_p2p.farm.jobs import FIRST_EPOCH, Job
-from flamenco_p2p.farm.levels import VERDICTS
 from flamenco_p2p.farm.verdicts import Verdict, Verdicts
 from flamenco_p2p.files.artifacts.previews import Thumbnails, read_look
 from flamenco_p2p.manager.context import ManagerPart
@@ -88,7 +87,7 @@ class FrameChecks(ManagerPart):
 
         Raises `FarmError`.
         """
-        if verdicts and await self._reads.level() >= VERDICTS:
+        if verdicts:
             await self._proposer.propose(JudgeFrames(job=task.job, task=task.no, verdicts=verdicts))
         job = await self.of_job(task.job)
         job.learn(verdicts)

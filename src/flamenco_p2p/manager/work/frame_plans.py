@@ -16,7 +16,6 @@ from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.kept_scenes import SceneOrder
-from flamenco_p2p.farm.levels import CHECKED_SCENES
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.live_state import WORK_AVAILABLE
@@ -94,7 +93,6 @@ class FramePlans(ManagerPart):
         # The permission is fixed once it is sent, as a worker restarts a reserved task whose
         # instructions change.
         if claim.scene_order is UNSET:
-            is_on = self._settings.now.keep_scenes and await self._reads.level() >= CHECKED_SCENES
             # A retry prepares the scene anew, as reusing the prepared scene may have caused the
             # failure.
             is_retry = claim.chosen is not None and claim.chosen.again
@@ -102,7 +100,8 @@ class FramePlans(ManagerPart):
             waiting, now_s = self._claims.count_unreserved(queue.job), clock.steady_s()
             tasks = tasks_ahead(queue.frames, claim.blender, len(epochs), waiting, now_s)
             order = scene_order(queue.job, epochs, tasks * max(1, assignment.steps_total))
-            claim.scene_order = order if is_on and not is_retry else None
+            may_keep = self._settings.now.keep_scenes and not is_retry
+            claim.scene_order = order if may_keep else None
         return claim.scene_order
 
     async def check(self, _now_ms: int) -> None:

@@ -13,7 +13,6 @@ from flamenco_p2p.farm.ids import AttemptId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.manager.context import ManagerPart
-from flamenco_p2p.manager.work.claims import Extra
 from flamenco_p2p.rules.jobs.lost_attempts import Case, Sign, Stray, repairs
 
 
@@ -32,13 +31,12 @@ class LostAttempts(ManagerPart):
         """
         if (found := await self._reads.task(task)) is None:
             return None
-        attempts, level = await self._history.attempts(task), await self._reads.level()
+        attempts = await self._history.attempts(task)
         async with self._choosing:  # No other request may take the task or the worker meanwhile.
             claims, known = self._claims, self._live_state.workers.get(worker)
             case = Case(
-                worker, attempt, found[0], found[1], attempts, level, claims.is_taken(task),
+                worker, attempt, found[0], found[1], attempts, claims.is_taken(task),
                 leases=[one.attempt for one in claims.leases_of(worker)],
-                is_busy=any(not isinstance(one, Extra) for one in claims.of(worker)),
                 is_on_node=bool(known and known.node),
             )  # fmt: skip
             for decision in repairs(case, sign):

@@ -12,7 +12,6 @@ from flamenco_p2p.farm.devices import CPU_ALLOWED, DeviceNeed
 from flamenco_p2p.farm.ids import JobId, WorkerId
 from flamenco_p2p.farm.job_decisions import AddDeviceNeed
 from flamenco_p2p.farm.jobs import Job, Task
-from flamenco_p2p.farm.levels import DEVICE_NEEDS, FAIR_FAILURES
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Availability, Takes, Worker
 from flamenco_p2p.manager.context import ManagerPart
@@ -45,7 +44,7 @@ class OneBlender(ManagerPart):
         if chosen.type != BLENDER_TASK_TYPE or job is None or is_settled(job):
             return True
         found = await self._reads.task(task)
-        if found is None or not await self._is_free(found[0]):
+        if found is None or not self._is_free(found[0]):
             return True
         async with self._choosing.setdefault(task.job, asyncio.Lock()):
             if (job := jobs.get(task.job)) is not None and not is_settled(job):
@@ -59,16 +58,14 @@ class OneBlender(ManagerPart):
 
         Returns None if the choice would exclude that worker.
         """
-        if is_settled(job) or not await self._is_free(task):
+        if is_settled(job) or not self._is_free(task):
             return job
         if (choice := next_choice(job, self._all_workers(), self._in_use(job))) is not None:
             job = job.with_choice(choice.blender)
         return job if can_render(job, worker) else None
 
-    async def _is_free(self, task: Task) -> bool:
+    def _is_free(self, task: Task) -> bool:
         """Return whether the farm chooses the Blender of a task, and not a person or a job type."""
-        if await self._reads.level() < FAIR_FAILURES:
-            return False
         commands = msgspec.json.decode(task.commands, type=list[dict[str, object]])
         parameters = [one.get("parameters") for one in commands]
         programs = {str(one["exe"]) for one in parameters if isinstance(one, dict) and "exe" in one}
@@ -137,11 +134,10 @@ class OneBlender(ManagerPart):
             and is_schedulable(job)
         }
         unmet = {need for need in set(waiting.values()) if _has_no_card(self._live_state, need)}
-        if unmet and await self._reads.level() >= DEVICE_NEEDS:
-            for job in (job for job, need in waiting.items() if need in unmet):
-                # The job has changed; the next check looks at it again.
-                with suppress(Conflict, Unknown):
-                    await self._proposer.propose(AddDeviceNeed(job=job, device=CPU_ALLOWED))
+        for job in (job for job, need in waiting.items() if need in unmet):
+            # The job has changed; the next check looks at it again.
+            with suppress(Conflict, Unknown):
+                await self._proposer.propose(AddDeviceNeed(job=job, device=CPU_ALLOWED))
 
 
 def with_processors(job: Job, live_state: LiveState) -> Job:

@@ -12,7 +12,6 @@ from msgspec import UNSET, structs
 from flamenco_p2p import clock
 from flamenco_p2p.farm.ids import JobId, WorkerId, parse_id
 from flamenco_p2p.farm.jobs import Assignment, Job, PassOrder
-from flamenco_p2p.farm.levels import RAW_PASSES
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.work.claims import Claim, Extra
@@ -53,8 +52,6 @@ class RawPasses(ManagerPart):
         spec = queue.job.spec
         is_frame = spec.type in rules.JOB_TYPES and assignment.role is TaskRole.FRAME
         if not (is_frame and self._settings.now.raw_passes):
-            return None
-        if await self._reads.level() < RAW_PASSES:
             return None
         # The raw passes may have caused the earlier failure.
         is_retry = claim.chosen is None or claim.chosen.again

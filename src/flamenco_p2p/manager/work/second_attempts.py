@@ -24,7 +24,6 @@ from flamenco_p2p.farm.files import OutputFile
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import UseSecondAttempt
 from flamenco_p2p.farm.jobs import Assignment, Job, Overrides, Task
-from flamenco_p2p.farm.levels import SECOND_ATTEMPTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.farm.verdicts import Choice
 from flamenco_p2p.farm.workers import Worker
@@ -129,8 +128,6 @@ class SecondAttempts(ManagerPart):
         ones.
         """
         wanted = self._wanted(worker.id, is_idle=is_idle)
-        if not wanted or await self._reads.level() < SECOND_ATTEMPTS:
-            return None
         # A job that this worker cannot render is remembered, as it may have thousands of frames to
         # render again.
         unsuitable: set[JobId] = set()

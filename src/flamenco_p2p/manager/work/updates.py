@@ -24,7 +24,6 @@ from flamenco_p2p.farm.events import TaskChanged, TaskLeaseChanged
 from flamenco_p2p.farm.files import OutputFile, ReturnCause, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId, parse_id
 from flamenco_p2p.farm.jobs import Task
-from flamenco_p2p.farm.levels import BATCHES, DEVICE_NEEDS, TASK_TIMES
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.files.artifacts.task_logs import attempt_marker
 from flamenco_p2p.manager.context import ManagerPart, find_task
@@ -184,8 +183,7 @@ class TaskUpdates(ManagerPart):
 
     async def _complete(self, attempt: _Attempt, update: wire.TaskUpdate) -> None:
         worker, (job, no), id_, epoch = attempt
-        level = await self._reads.level()
-        if (update.files or update.batch) and id_ is not None and level >= BATCHES:
+        if (update.files or update.batch) and id_ is not None:
             others = {one.task: _task_result(one) for one in update.batch if one.task != no}
             await self._proposer.propose(
                 jd.CompleteWithResults(
@@ -196,12 +194,9 @@ class TaskUpdates(ManagerPart):
             )  # fmt: skip
             return
         await self._record_results(attempt, update)
-        # While the farm has older members, the task's times are not appended to its message, as
-        # those members could then not read the used memory from it.
-        activity = message_of(update) if level >= TASK_TIMES else update.activity or ""
         await self._proposer.propose(
             jd.CompleteTask(
-                job=job, task=no, worker=worker, attempt=id_, activity=activity,
+                job=job, task=no, worker=worker, attempt=id_, activity=message_of(update),
                 outputs=update.outputs, completion=completion_of(update),
             )
         )  # fmt: skip
@@ -221,7 +216,6 @@ class TaskUpdates(ManagerPart):
         too_small = max((size for size in sizes if size <= peak_mib), default=0)
         if (
             too_small > job.spec.device.memory_over_mib
-            and await self._reads.level() >= DEVICE_NEEDS
             and (await find_task(self._reads, key))[0].type == BLENDER_TASK_TYPE
         ):
             need = DeviceNeed(memory_over_mib=too_small)

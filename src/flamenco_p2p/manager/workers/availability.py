@@ -17,7 +17,6 @@ from flamenco_p2p.farm import events
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Job, Task
-from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import Availability, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart, find_task
@@ -132,7 +131,7 @@ class CapableWorkers(ManagerPart):
         second try meanwhile.
         """
         there = await self.available(job, task.type, task.commands)
-        if worker not in there or await self._reads.level() < FAIR_FAILURES:
+        if worker not in there:
             return False
         others = there - {worker}
         own = self.probation.streak_of(worker).tasks - ({*failed_by} == {worker})
@@ -260,7 +259,7 @@ class Probation(ManagerPart):
     async def update(self, worker: WorkerId) -> None:
         """Read from the tables again which tasks a worker has failed since its last success."""
         known = self._live_state.workers.get(worker)
-        if known is None or await self._reads.level() < FAIR_FAILURES:
+        if known is None:
             return
         failures = await self._failure_reads.in_a_row(worker, known.requested_ms)
         streak = self._streaks[worker] = losing_streak(failures)

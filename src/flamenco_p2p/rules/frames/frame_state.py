@@ -55,8 +55,8 @@ class FrameState(Struct, frozen=True, gc=False):
         took_s, facts = self.took_ms / 1000, self.completion
         if (times := facts.times) is not None:
             took_s -= times.starting + times.reopening + times.copying
-            # On farms whose tables are older than level 14, the tasks of a batch got equal shares
-            # of the batch's time, so the render time that Blender has reported may be greater.
+            # In old stored attempts, the tasks of a batch have equal shares of the batch's time,
+            # so the render time that Blender has reported may be greater.
             if self.role is not TaskRole.SLICE:
                 took_s = max(took_s, times.rendering)
         if facts.reused >= self.steps > 0:

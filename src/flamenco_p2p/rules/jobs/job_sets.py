@@ -8,12 +8,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from flamenco_p2p.common.jobs.plain_views import state_rank, states_text
+from flamenco_p2p.common.jobs.plain_views import states_text
 from flamenco_p2p.farm.ids import parse_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import Job, JobSpec
 from flamenco_p2p.farm.journal import JournalEntry, Requester
-from flamenco_p2p.farm.statuses import DesiredState, JobStatus
+from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.rules.jobs.job_summary import job_state
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, JOB_ACTIONS, SCHEDULABLE, JobAction
 
@@ -26,10 +26,6 @@ _ID_DIGITS: Final = 32
 
 _PAUSED: Final = frozenset({JobStatus.PAUSED, JobStatus.PAUSE_REQUESTED})
 _UNSUCCESSFUL: Final = frozenset({JobStatus.FAILED, JobStatus.CANCELED})
-_STOPPED: Final = {
-    **dict.fromkeys((JobState.PAUSING, JobState.PAUSED), DesiredState.PAUSED),
-    **dict.fromkeys((JobState.CANCELING, JobState.CANCELED), DesiredState.CANCELED),
-}
 _NEWS: Final = {
     JobState.APPROVAL: ("to-look-at", "waits for approval of the test frames of"),
     JobState.FAILED: ("failed", "could not finish"),
@@ -61,12 +57,6 @@ def affected_statuses(requested: JobStatus, present: Collection[JobStatus]) -> f
             return ENDED_STATUSES if {*present} == {JobStatus.COMPLETED} else _UNSUCCESSFUL
         case _:
             return SCHEDULABLE | _PAUSED
-
-
-def stopped_as(jobs: Sequence[Job]) -> DesiredState | None:
-    """Return whether people have paused or canceled a whole set; None if they have not."""
-    states = [job_state(job, 0) for job in jobs]
-    return _STOPPED.get(min(states, key=state_rank)) if states else None
 
 
 def is_same_combination(one: JobSpec, other: JobSpec) -> bool:

@@ -7,7 +7,6 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from flamenco_p2p.common.notices import Notice, causes
-from flamenco_p2p.farm import levels
 from flamenco_p2p.farm.ids import AttemptId, WorkerId
 from flamenco_p2p.farm.job_decisions import AssignTask, HandBackTasks, ProlongAttempt
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
@@ -70,10 +69,8 @@ class Case(NamedTuple):
     task: Task
     job: Job
     attempts: Sequence[Attempt]  # All attempts at the task, the oldest first.
-    level: int
     is_taken: bool  # True if any worker has the task, or is about to get it.
     leases: Collection[AttemptId]  # The attempts on which the worker holds a lease.
-    is_busy: bool  # True if the worker has leases, or is about to get one.
     is_on_node: bool  # False for one of Flamenco's own workers.
 
 
@@ -101,14 +98,11 @@ def repairs(case: Case, sign: Sign) -> Iterator[AssignTask | HandBackTasks | Pro
         case Running(since_ms):
             if _can_resume(case, stored):
                 yield _assign(case, stored.id, resumes=True)
-            if _went_on(stored, since_ms) and case.level >= levels.PROLONGED_ATTEMPTS:
+            if _went_on(stored, since_ms):
                 job, no = case.task.key
                 yield ProlongAttempt(job=job, task=no, attempt=stored.id, message=_WENT_ON)
         case Stray(for_ms) if for_ms >= STRAY_WAIT_MS or not _can_resume(case, stored):
-            # On a farm with older tables, handing back one attempt ends all attempts of its worker.
-            is_alone = case.level >= levels.STRAY_ATTEMPTS
-            if is_alone or not case.is_busy:
-                yield HandBackTasks(worker=case.worker, attempt=stored.id if is_alone else None)
+            yield HandBackTasks(worker=case.worker, attempt=stored.id)
 
 
 def _is_free(case: Case, epoch: int) -> bool:
@@ -122,15 +116,13 @@ def _takes_over(case: Case, second: Second) -> bool:
     Otherwise a task whose first attempt is gone would seem to wait, and go to a third worker. A
     second attempt that has sent files cannot take over, as the new lease would lack them.
     """
-    may_begin = is_schedulable(case.job) and case.level >= levels.EARLIER_START
-    return may_begin and _is_free(case, second.epoch) and not second.has_files
+    return is_schedulable(case.job) and _is_free(case, second.epoch) and not second.has_files
 
 
 def _can_resume(case: Case, lost: Attempt) -> bool:
     is_lost = lost.ended_ms is None or lost.cause.code == causes.STOPPED_REPORTING
     is_last = lost is [one for one in case.attempts if one.worker == case.worker][-1]
-    is_able = case.is_on_node and case.level >= levels.RESUMED_ATTEMPTS
-    return is_lost and is_last and is_able and _is_free(case, lost.epoch)
+    return is_lost and is_last and case.is_on_node and _is_free(case, lost.epoch)
 
 
 def _went_on(lost: Attempt, since_ms: int | None) -> bool:
@@ -146,7 +138,7 @@ def _begins_anew(case: Case, lease: Missed) -> bool:
     because the worker counts for each attempt how often its frame has ended the worker's program.
     """
     is_first_time = all(one.cause.code != causes.RESTARTED for one in case.attempts)
-    is_short = case.is_on_node and lease.steps_total == 1 and case.level >= levels.EARLIER_END
+    is_short = case.is_on_node and lease.steps_total == 1
     may_return = not lease.is_next or (is_short and is_first_time)
     return lease.has_restarted and not lease.steps_done and may_return
 

@@ -55,8 +55,6 @@ class FailureFacts(Struct, frozen=True, kw_only=True):
     others: int  # How many other available workers could run such tasks.
     # These workers fail tasks that other workers complete.
     doubtful: frozenset[WorkerId] = frozenset()
-    # Whether a worker can get a task again that it has failed; false in a farm with older members.
-    may_repeat: bool = True
     # How many tasks of this type and job the worker has failed and other workers have completed. It
     # is 0 if the worker completes some of these tasks too, or nothing at all.
     done_by_others: int = 0
@@ -82,7 +80,7 @@ def judge_failure(facts: FailureFacts, thresholds: FailureThresholds) -> Failure
     has_failed = (
         stops_job(facts.tries[-1].error)
         or len({one.worker for one in counted}) >= limit
-        or (facts.untried == 0 and (len(counted) >= limit or not facts.may_repeat))
+        or (facts.untried == 0 and len(counted) >= limit)
     )
     tries_left = 0 if has_failed else max(1, limit - len(counted))
     return FailureVerdict(hard=has_failed, block=block, tries_left=tries_left)

@@ -1,7 +1,7 @@
 """Derive the role and the frames of a task whose job type has not declared them.
 
-That concerns the job types of Flamenco and of studios, and all tasks below the level `ROLES`.
-Nothing else parses a task's name. Members store the result, so changing it needs a new level.
+That concerns the job types of Flamenco and of studios. Nothing else parses a task's name.
+The result is stored, so a change reaches existing tasks only through a migration.
 """
 
 import re

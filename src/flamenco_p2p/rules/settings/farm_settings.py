@@ -100,17 +100,16 @@ class FarmSettings(Struct, frozen=True, kw_only=True):
     lost_after_ms: int = _extension(600_000, "files.lost_after", _Kind.DURATION,
         "Re-render a frame if all machines that have it are offline for this long; 0s: never.")
     raw_passes: bool = _extension(True, "files.raw_passes", _Kind.FLAG,
-        "Whether machines keep the raw passes of frames, so that another look needs no render.",
-        level=16)
+        "Whether machines keep the raw passes of frames, so that another look needs no render.")
     keep_scenes: bool = _extension(True, "keep_scenes", _Kind.FLAG,
         "Whether Cycles keeps a scene from frame to frame (Persistent Data) where that is faster "
-        "and known to give the same pixels.", level=17)
+        "and known to give the same pixels.")
     copy_programs: bool = _extension(True, "copy_programs", _Kind.FLAG,
-        "Whether a machine that lacks Blender or FFmpeg copies it from another one.", level=9)
+        "Whether a machine that lacks Blender or FFmpeg copies it from another one.")
     canary_ms: int = _extension(300_000, "update_trial", _Kind.DURATION,
-        "Roll back a machine's update if the new version crashes within this time.", level=9)
+        "Roll back a machine's update if the new version crashes within this time.")
     update_to: str = _extension("", UPDATE_TO, _Kind.TEXT,
-        "The build to which machines are updated; `flamenco-p2p update` sets it.", level=9)
+        "The build to which machines are updated; `flamenco-p2p update` sets it.")
     machine_watts: int = _extension(0, "machine_watts", _Kind.COUNT,
         "How much power a machine uses while it renders, in watts; 0: unknown.")
     watts_by_machine: str = _extension("", "watts_by_machine", _Kind.TEXT,
@@ -119,23 +118,22 @@ class FarmSettings(Struct, frozen=True, kw_only=True):
         "The price of a kWh, in hundredths of your currency; 0: unknown.")
     fair_shares: bool = _extension(True, "fair_shares", _Kind.FLAG,
         "Whether render time is shared fairly between people. If not, jobs with the same priority "
-        "render in the order of submission.", level=9)
+        "render in the order of submission.")
     agreed_shares: str = _extension("", "agreed_shares", _Kind.TEXT,
         "Shares of render time for people or projects, in percent, such as: ana 60, Fern 40.")
     limits: str = _extension("", "limits", _Kind.AMOUNTS,
-        "Named limits on how many machines jobs may use together, such as: denoiser 3, nas 10.",
-        level=9)
+        "Named limits on how many machines jobs may use together, such as: denoiser 3, nas 10.")
     provider_max_machines: int = _extension(10, "provider.max_machines", _Kind.COUNT,
-        "How many temporary machines the provider may run at once; 0: none.", level=9)
+        "How many temporary machines the provider may run at once; 0: none.")
     provider_hours: int = _extension(0, PROVIDER_HOURS, _Kind.COUNT,
         "Daily budget for all temporary machines, in machine hours; 0: no limit. Setting up a "
-        "provider changes it to 48.", level=10)
+        "provider changes it to 48.")
     provider_finish_ms: int = _extension(900_000, "provider.finish_within", _Kind.DURATION,
-        "Request enough machines to finish the queue within this time; 0s: one per task.", level=9)
+        "Request enough machines to finish the queue within this time; 0s: one per task.")
     provider_cooling_ms: int = _extension(120_000, "provider.cooling_time", _Kind.DURATION,
-        "The minimum time between two requests to the provider.", level=9)
+        "The minimum time between two requests to the provider.")
     provider_start_ms: int = _extension(600_000, "provider.start_time", _Kind.DURATION,
-        "How long to wait for requested machines to join before requesting more.", level=9)
+        "How long to wait for requested machines to join before requesting more.")
     autodiscoverable: bool = _flamenco(True, "autodiscoverable", _Kind.FLAG,
         "Whether Flamenco's own workers find the farm automatically (SSDP).")
     database_check_period_ms: int = _flamenco(600_000, "database_check_period", _Kind.DURATION,

@@ -68,8 +68,6 @@ class Setting(Struct, frozen=True):
     minimum: int = 0
     secret: bool = False  # The value of a secret setting is never shown.
     is_extension: bool = False  # True if Flamenco does not have this setting.
-    # The setting needs this version (level) of the farm's tables, as older members do not know it.
-    level: int = 7
 
 
 def shared_storage_problem(path: str) -> str:

@@ -521,7 +521,6 @@ async def test_a_re_rendered_frame_replaces_the_earlier_one_of_any_task(
         farm.manager.context,
         compiler,
         farm.manager.condition_changes,
-        farm.manager.job_control,
         farm.manager.keeping,
     )
     job = (await intake.submit(Submission(job=clock.fresh_job_id(), spec=spec))).id

@@ -4,11 +4,10 @@ import msgspec
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.common.errors import Conflict, FarmError
+from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_views import JobView
-from flamenco_p2p.farm.levels import FINAL_VIDEOS
 from flamenco_p2p.farm.statuses import JobStatus
 from tests.unit.manager.small_farm import SmallFarm, Task, all_at_once
 
@@ -60,14 +59,3 @@ async def test_a_job_stays_completed_if_its_final_video_is_canceled(farm: SmallF
     assert [one.label for one in view.offers] == ["Make final video"]
     await ask(farm, job)
     assert await farm.does_all(anna) == [task]
-
-
-@pytest.mark.parametrize("level", [FINAL_VIDEOS - 1])
-async def test_a_farm_with_older_members_offers_and_makes_none(
-    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("flamenco_p2p.manager.jobs.control._LEVEL_WAIT_S", 0)
-    job = await finished_film(farm, await new_worker(farm))
-    assert not (await view_of(farm, job)).offers
-    with pytest.raises(FarmError, match="older"):
-        await ask(farm, job)

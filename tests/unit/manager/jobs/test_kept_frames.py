@@ -10,10 +10,7 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.ids import JobId, format_id
 from flamenco_p2p.farm.jobs import Job, JobSpec
 from flamenco_p2p.farm.kept import FrameFiles, Keep
-from flamenco_p2p.farm.levels import KEPT_FRAMES
-from flamenco_p2p.manager.jobs import control
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
-from flamenco_p2p.store.tables import newest_level
 from tests.unit.manager.jobs.test_rerendering import compiler as compiler
 from tests.unit.manager.jobs.test_rerendering import finish_all
 from tests.unit.manager.small_farm import SmallFarm
@@ -25,7 +22,7 @@ FILM = JobSpec(
 
 
 async def submit(farm: SmallFarm, compiler: JobCompiler, keep: Keep | None = None) -> Job:
-    parts = farm.manager.condition_changes, farm.manager.job_control, farm.manager.keeping
+    parts = farm.manager.condition_changes, farm.manager.keeping
     submitter = JobSubmitter(farm.manager.context, compiler, *parts)
     return await submitter.submit(Submission(job=clock.fresh_job_id(), spec=FILM, keep=keep))
 
@@ -52,18 +49,10 @@ async def test_kept_frames_are_not_rendered_and_outlast_their_job(
     assert not (await farm.manager.keeping.finished_frames(second.id)).frames
 
 
-@pytest.mark.parametrize(
-    ("obstacle", "level"),
-    [
-        ("older members", KEPT_FRAMES - 1),
-        ("no files", newest_level()),
-        ("no such job", newest_level()),
-    ],
-)
+@pytest.mark.parametrize("obstacle", ["no files", "no such job"])
 async def test_a_job_that_cannot_keep_renders_all_and_says_why(
-    farm: SmallFarm, compiler: JobCompiler, obstacle: str, monkeypatch: pytest.MonkeyPatch
+    farm: SmallFarm, compiler: JobCompiler, obstacle: str
 ) -> None:
-    monkeypatch.setattr(control, "_LEVEL_WAIT_S", 0)
     first = await submit(farm, compiler)
     await finish_all(farm)
     keep = first_two(clock.fresh_job_id() if obstacle == "no such job" else first.id)
@@ -72,4 +61,4 @@ async def test_a_job_that_cannot_keep_renders_all_and_says_why(
     )
     assert len(await finish_all(farm)) == 5
     assert len(job.warnings) == 1
-    assert obstacle == "older members" or job.warnings[0].code == warnings.NOT_KEPT
+    assert job.warnings[0].code == warnings.NOT_KEPT

@@ -5,7 +5,6 @@ import pytest
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.ids import TaskKey
-from flamenco_p2p.farm.levels import LATEST_REQUESTS
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
 from flamenco_p2p.manager.jobs.outdated_results import LACKS_OVERRIDES
 from flamenco_p2p.store.payloads import collect_changes
@@ -50,12 +49,3 @@ async def test_a_canceled_job_that_was_finished_anyway_stays_canceled(farm):
     await farm.manager.outdated_results.check()
     assert (await farm.shown(job)).status is JobStatus.CANCELED
     assert await farm.gets(anna) is None
-
-
-@pytest.mark.parametrize("level", [LATEST_REQUESTS - 1])
-async def test_a_canceled_job_that_was_finished_anyway_says_so_and_is_not_run_again(farm):
-    job, _ = await merge_a_frame_without_the_overrides(farm, cancel)
-    await farm.manager.outdated_results.check()
-    details = await farm.manager.job_reports.details(job)
-    assert details.status is JobStatus.COMPLETED
-    assert any("It was canceled" in remark for remark in details.remarks)

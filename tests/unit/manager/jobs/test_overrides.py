@@ -1,17 +1,12 @@
 """New overrides of a job apply to all frames that are not finished."""
 
-import pytest
-
 from flamenco_p2p import clock
-from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.devices import DeviceNeed, RenderDevices
 from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.jobs import Assignment, Overrides
-from flamenco_p2p.farm.levels import LAST_WRITE_WINS
 from flamenco_p2p.farm.workers import InstalledBlender
-from flamenco_p2p.manager.jobs import control
 from tests.unit.manager.small_farm import SmallFarm, Task
 
 HOME = NodeId(b"h" * 16)
@@ -60,34 +55,6 @@ async def test_a_frame_that_was_begun_early_with_earlier_overrides_does_not_coun
     then = await given(farm, anna)
     assert then.task == early.task == TaskKey(job, 2)
     assert then.attempt != early.attempt
-
-
-async def test_farms_with_older_members_refuse_overrides(
-    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    job = await farm.job(Task())
-
-    async def level() -> int:
-        return LAST_WRITE_WINS - 1
-
-    monkeypatch.setattr(farm.reads, "level", level)
-    monkeypatch.setattr(control, "_LEVEL_WAIT_S", 0)
-    with pytest.raises(Conflict, match="older"):
-        await sets(farm, job, {"samples": 64})
-
-
-async def test_overrides_wait_until_a_new_farm_has_raised_its_level(
-    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    job, final = await farm.job(Task()), await farm.reads.level()
-    levels = iter([LAST_WRITE_WINS - 1])
-
-    async def level() -> int:
-        return next(levels, final)
-
-    monkeypatch.setattr(farm.reads, "level", level)
-    await sets(farm, job, {"samples": 64})
-    assert (await farm.shown(job)).spec.overrides == {"samples": 64}
 
 
 async def test_a_machine_without_a_card_renders_while_an_override_chooses_processors(

@@ -1,7 +1,6 @@
 """Re-rendering and adding frames, also while others change the job."""
 
 from collections.abc import AsyncIterator
-from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -9,7 +8,6 @@ import msgspec
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.cluster.persistence.recovery import RAFT_DB
 from flamenco_p2p.common.errors import NotManager, Refused, TooLarge
 from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.farm import decisions as d
@@ -17,16 +15,11 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.decisions import Applied
 from flamenco_p2p.farm.ids import JobId, RequestId
 from flamenco_p2p.farm.jobs import JobSpec
-from flamenco_p2p.farm.levels import ROLES
 from flamenco_p2p.farm.statuses import AttemptOutcome, JobStatus, TaskStatus
 from flamenco_p2p.manager.jobs.rerendering import Rerendering
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
 from flamenco_p2p.manager.state_sync import ChangeSet
-from flamenco_p2p.raft.types import EntryKind
-from flamenco_p2p.store.database import open_reader
 from flamenco_p2p.store.reads.lists import Lists, TaskQuery
-from flamenco_p2p.store.tables import newest_level
-from flamenco_p2p.wire.cluster.decisions import decode_batch
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.jobtypes.in_this_process import SHIPPED
 from tests.unit.manager.small_farm import SmallFarm, all_at_once
@@ -71,7 +64,6 @@ async def film(farm: SmallFarm, compiler: JobCompiler) -> JobId:
         farm.manager.context,
         compiler,
         farm.manager.condition_changes,
-        farm.manager.job_control,
         farm.manager.keeping,
     )
     job = await intake.submit(Submission(job=clock.fresh_job_id(), spec=spec))
@@ -220,15 +212,13 @@ async def submit_chunks(farm: SmallFarm, compiler: JobCompiler) -> JobId:
         farm.manager.context,
         compiler,
         farm.manager.condition_changes,
-        farm.manager.job_control,
         farm.manager.keeping,
     )
     return (await intake.submit(Submission(job=clock.fresh_job_id(), spec=spec))).id
 
 
-@pytest.mark.parametrize("level", [ROLES - 1, ROLES])
 async def test_a_frame_of_a_chunk_that_is_rendered_again_counts_once(
-    farm: SmallFarm, shipped: JobCompiler, level: int
+    farm: SmallFarm, shipped: JobCompiler
 ) -> None:
     async def progress() -> tuple[int, int, str]:
         [(_, summary)] = farm.manager.live_state.with_summaries([await farm.shown(job)])
@@ -246,7 +236,6 @@ async def test_a_frame_of_a_chunk_that_is_rendered_again_counts_once(
     assert await progress() == (6, 6, "frame")
 
 
-@pytest.mark.parametrize("level", [ROLES - 1, newest_level()])
 async def test_the_page_is_told_which_of_a_frames_tasks_has_the_newest_picture(
     farm: SmallFarm, shipped: JobCompiler, wait
 ) -> None:
@@ -272,20 +261,3 @@ async def test_the_page_is_told_which_of_a_frames_tasks_has_the_newest_picture(
     changes.tasks.add(chunk.no)
     [streamed] = (await farm.manager.state_sync.render_changes(changes)).job.cells
     assert streamed.shown_tasks == ((2, chunk.no),)
-
-
-def logged(folder: Path) -> list[d.AnyDecision]:
-    with closing(open_reader(folder / RAFT_DB)) as db:
-        rows = db.execute("SELECT payload FROM entries WHERE kind = ?", (EntryKind.WORK,))
-        return [one.decision for (payload,) in rows for one in decode_batch(payload)[1]]
-
-
-@pytest.mark.parametrize(("level", "fields"), [(ROLES - 1, 6), (ROLES, 8)])
-async def test_the_log_has_roles_only_once_all_members_can_read_them(
-    farm: SmallFarm, shipped: JobCompiler, level: int, fields: int, tmp_path: Path
-) -> None:
-    job = await submit_chunks(farm, shipped)
-    await rerendering(farm, shipped).render_frames(job, "2", clock.fresh_request_id())
-    pages = [one.payload for one in logged(tmp_path) if isinstance(one, jd.AddTasks | jd.ExtendJob)]
-    tasks = [task for page in pages for task in msgspec.msgpack.decode(page)[0]]
-    assert [len(task) for task in tasks] == [fields] * 3

@@ -68,7 +68,6 @@ def submitter(farm: SmallFarm, compiler: ScriptedCompiler) -> JobSubmitter:
         farm.manager.context,
         cast(JobCompiler, compiler),
         farm.manager.condition_changes,
-        farm.manager.job_control,
         farm.manager.keeping,
     )
 

@@ -2,9 +2,7 @@
 
 from itertools import permutations
 
-from flamenco_p2p import clock
 from flamenco_p2p.farm.jobs import ShotVersion
-from flamenco_p2p.farm.levels import VERSION_NUMBERS
 from flamenco_p2p.manager.jobs.versions import JobVersions
 
 
@@ -13,9 +11,9 @@ def version(job, created_ms, scene="", *, project="", number=0, submitter=""):
 
 
 JOBS = [
-    version(b"c", 1, "Day"),
-    version(b"a", 2, "Day"),
-    version(b"b", 2),
+    version(b"c", 1, "Day", number=1),
+    version(b"a", 2, "Day", number=2),
+    version(b"b", 2, number=3),
     version(b"d", 0, "Night", project="x"),
 ]
 
@@ -29,7 +27,7 @@ def test_nodes_agree_in_whichever_order_they_learn_of_jobs() -> None:
 def test_jobs_name_their_scene_while_a_version_renders_another_one() -> None:
     versions = JobVersions(JOBS)
     assert versions.title(b"a", "shot") == "shot v2"
-    versions.add(version(b"e", 3, "Night"))
+    versions.add(version(b"e", 3, "Night", number=4))
     titles = [versions.title(job, "shot") for job in (b"a", b"b", b"d", b"e")]
     assert titles == ["shot v2 (Day)", "shot v3", "shot", "shot v4 (Night)"]
     assert versions.renumbered_by({b"e"}) == {b"a", b"b", b"c"}
@@ -37,18 +35,8 @@ def test_jobs_name_their_scene_while_a_version_renders_another_one() -> None:
     assert versions.title(b"a", "shot") == "shot v2"
 
 
-def test_jobs_that_move_up_in_an_older_farm_are_sent_again() -> None:
+def test_numbers_stay_when_an_earlier_version_is_removed() -> None:
     versions = JobVersions(JOBS)
-    versions.remove(b"a")
-    assert (versions.number(b"b"), versions.renumbered(0, clock.now_ms())) == (2, {b"b"})
-    versions.remove(b"b")
-    assert versions.number(b"c") == 0
-    assert b"c" in versions.renumbered(0, clock.now_ms())
-
-
-def test_counted_numbers_stay_once_the_farm_stores_them() -> None:
-    versions = JobVersions(JOBS)
-    versions.follow_level(VERSION_NUMBERS)
     versions.remove(b"c")
     assert [versions.number(job) for job in (b"a", b"b", b"d")] == [2, 3, 0]
 

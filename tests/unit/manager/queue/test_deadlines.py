@@ -20,10 +20,8 @@ from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_decisions import RequeueTasks, SetConditions
 from flamenco_p2p.farm.job_reports import JobSummary
 from flamenco_p2p.farm.jobs import Assignment, ConditionsChange, JobSpec, SetMember
-from flamenco_p2p.farm.levels import DEADLINES, RESTARTED_HOLDS
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import SleepSchedule
-from flamenco_p2p.manager.jobs import control
 from flamenco_p2p.manager.jobs.submission import JobSubmitter, Submission
 from flamenco_p2p.manager.queue.deadlines import Deadlines
 from flamenco_p2p.rules.jobs.worker_commands import apply_overrides
@@ -69,7 +67,6 @@ class Evening:
             manager.context,
             self.compiler,
             manager.condition_changes,
-            manager.job_control,
             manager.keeping,
         )
         await submitter.submit(Submission(job=self.job, spec=spec, conditions=due))
@@ -167,9 +164,8 @@ async def test_all_frames_get_the_accepted_samples_in_time(evening: Evening, kin
     assert await evening.warnings() == [f"may miss the deadline of “shot”. {offer.sentence}"]
 
 
-@pytest.mark.parametrize("level", [RESTARTED_HOLDS, RESTARTED_HOLDS - 1])
 async def test_held_frames_are_copied_after_an_offer_unless_they_are_requested_again(
-    evening: Evening, level: int
+    evening: Evening,
 ) -> None:
     farm, evening.holds = evening.farm, True
     await evening.submit(3)
@@ -181,7 +177,7 @@ async def test_held_frames_are_copied_after_an_offer_unless_they_are_requested_a
         await farm.completes(evening.worker, task.task)
         return order is not None
 
-    assert await may_copy() == (level == RESTARTED_HOLDS)  # older members would miss wrong copies
+    assert await may_copy()
     epoch = (await farm.shown(evening.job)).epoch + 1
     await farm.replica.propose(RequeueTasks(job=evening.job, tasks=(1,), epoch=epoch, activity=""))
     assert not await may_copy()
@@ -453,13 +449,3 @@ async def test_a_failed_probe_does_not_fail_its_job(evening: Evening) -> None:
         TaskKey(evening.job, probe.no), TaskStatus.FAILED, "", clock.fresh_request_id()
     )
     assert await evening.finish() == {512}
-
-
-@pytest.mark.parametrize("level", [DEADLINES - 1])
-async def test_a_farm_with_older_members_refuses_a_deadline(
-    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(control, "_LEVEL_WAIT_S", 0)
-    job, change = await farm.job(Task()), ConditionsChange(done_by_ms=clock.now_ms() + 60_000)
-    with pytest.raises(Conflict, match="older"):
-        await farm.manager.condition_changes.change(job, change, clock.fresh_request_id())

@@ -3,7 +3,6 @@
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.devices import (
     DENOISER,
@@ -16,10 +15,8 @@ from flamenco_p2p.farm.devices import (
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code, RepairKind
 from flamenco_p2p.farm.jobs import Assignment
-from flamenco_p2p.farm.levels import LAST_WRITE_WINS
 from flamenco_p2p.farm.statuses import TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender
-from flamenco_p2p.manager.jobs import control
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
@@ -266,25 +263,6 @@ async def test_only_frames_that_needed_much_memory_keep_their_job_from_small_mac
     )
     await farm.manager.dispatch.report(tower, task, update)
     assert await farm.gets(laptop) == (None if is_kept else TaskKey(job, 2))
-
-
-async def test_farms_with_older_members_treat_a_missing_card_as_a_failure(
-    farm: SmallFarm, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    job = await farm.job(Task())
-    plain = await machine(farm, "plain", NO_CARD)
-    await machine(farm, "small", SMALL)
-    task = await farm.gets(plain)
-    assert task is not None
-
-    async def level() -> int:
-        return LAST_WRITE_WINS - 1
-
-    monkeypatch.setattr(farm.reads, "level", level)
-    assert await lacks(farm, plain, task, GPU) is TaskStatus.SOFT_FAILED
-    monkeypatch.setattr(control, "_LEVEL_WAIT_S", 0)
-    with pytest.raises(Conflict, match="older"):
-        await farm.manager.job_control.allow_cpu(job, clock.fresh_request_id())
 
 
 @pytest.mark.parametrize("has_optix", [True, False])

@@ -10,7 +10,6 @@ from flamenco_p2p.farm.holds import HoldFinding, HoldReport
 from flamenco_p2p.farm.ids import JobId, WorkerId, format_id
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.kept_scenes import SceneOrder, SceneReport
-from flamenco_p2p.farm.levels import CHECKED_SCENES
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.store.reads.kept import KeptReads
 from flamenco_p2p.wire.tasks import TaskUpdate
@@ -52,14 +51,6 @@ async def test_each_blender_is_told_its_share_of_the_frames(farm: SmallFarm, ann
     assert (await render(farm, anna)).frames_ahead == 20
     berta = await farm.worker("berta", node=farm.nodes[0].id)
     assert (await render(farm, berta)).frames_ahead == 9
-
-
-@pytest.mark.parametrize("level", [CHECKED_SCENES - 1])
-async def test_no_scene_is_kept_while_a_member_could_not_take_its_frames_back(
-    farm: SmallFarm, anna
-) -> None:
-    await job_of(farm, 20, type=JOB_TYPE)
-    assert await render(farm, anna) is None
 
 
 async def test_a_frame_that_has_failed_gets_a_new_scene(farm: SmallFarm, anna) -> None:

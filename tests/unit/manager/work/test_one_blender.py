@@ -14,7 +14,6 @@ from flamenco_p2p.farm.ids import JobId, NodeId, WorkerId
 from flamenco_p2p.farm.job_decisions import ChooseBlender
 from flamenco_p2p.farm.job_reports import Code
 from flamenco_p2p.farm.jobs import Assignment, BlenderNeed
-from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Availability, InstalledBlender, Takes
 from flamenco_p2p.manager import live_state
@@ -251,13 +250,6 @@ async def test_flamencos_own_workers_render_every_job(farm: SmallFarm) -> None:
     await farm.manager.worker_sessions.record_status(
         theirs, WorkerStatus.AWAKE, clock.fresh_request_id()
     )
-
-
-@pytest.mark.parametrize("level", [FAIR_FAILURES - 1])
-async def test_farms_with_older_members_leave_the_choice_to_each_machine(farm: SmallFarm) -> None:
-    await farm.job(frame(), frame(), blender=FILE)
-    old, new = await machine(farm, "old", "3.4"), await machine(farm, "new", "5.0")
-    assert [await renders_with(farm, one) for one in (old, new)] == ["3.4+", "3.4+"]
 
 
 async def test_finished_tasks_are_given_out_again_when_another_blender_takes_over(

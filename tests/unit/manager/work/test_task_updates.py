@@ -1,7 +1,5 @@
 """What workers report, also late, twice, or while something else happens."""
 
-from pathlib import Path
-
 import pytest
 
 from flamenco_p2p.common.errors import Conflict
@@ -11,11 +9,9 @@ from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.events import TaskChanged
 from flamenco_p2p.farm.files import ReturnCause
 from flamenco_p2p.farm.ids import TaskKey, format_id
-from flamenco_p2p.farm.levels import LAST_WRITE_WINS
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.wire.tasks import TaskUpdate
-from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
+from tests.unit.manager.small_farm import SmallFarm, Task
 
 
 async def test_no_progress_is_published_for_a_task_that_ends_during_the_report(
@@ -89,33 +85,16 @@ async def test_a_job_does_not_wait_for_a_preview_that_no_machine_has_disk_space_
     assert remarks == ((f"There is no preview video. “anna” says: {activity}",) if alone else ())
 
 
-class ReadsWithOlderMembers(FarmReads):
-    """Reads of a farm in which version 0.1.0 takes part."""
-
-    async def level(self) -> int:
-        return LAST_WRITE_WINS - 1
-
-
-@pytest.mark.parametrize(
-    ("reads_type", "message"),
-    [
-        (FarmReads, "Completed with up to 1.20 GB of memory (rendering 2.50 s)"),
-        (ReadsWithOlderMembers, "Completed with up to 1.20 GB of memory"),
-    ],
-)
-async def test_messages_contain_times_once_all_members_can_read_them(
-    tmp_path: Path, reads_type: type[FarmReads], message: str
-) -> None:
-    async with small_farm(tmp_path, reads_type=reads_type) as farm:
-        await farm.job(Task())
-        anna = await farm.worker()
-        task = await farm.gets(anna)
-        assert task is not None
-        report = TaskUpdate(
-            task_status=TaskStatus.COMPLETED,
-            activity="Completed with up to 1.20 GB of memory",
-            times=TaskTimes(rendering=2.5),
-        )
-        await farm.manager.dispatch.report(anna, task, report)
-        (attempt,) = await farm.manager.job_reports.attempts(task)
-        assert attempt.message == message
+async def test_the_message_of_a_completed_task_contains_its_times(farm: SmallFarm) -> None:
+    await farm.job(Task())
+    anna = await farm.worker()
+    task = await farm.gets(anna)
+    assert task is not None
+    report = TaskUpdate(
+        task_status=TaskStatus.COMPLETED,
+        activity="Completed with up to 1.20 GB of memory",
+        times=TaskTimes(rendering=2.5),
+    )
+    await farm.manager.dispatch.report(anna, task, report)
+    (attempt,) = await farm.manager.job_reports.attempts(task)
+    assert attempt.message == "Completed with up to 1.20 GB of memory (rendering 2.50 s)"

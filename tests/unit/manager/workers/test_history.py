@@ -11,14 +11,10 @@ from flamenco_p2p.farm.decisions import SignOnWorker
 from flamenco_p2p.farm.events import JobRemoved, ThumbnailStored
 from flamenco_p2p.farm.ids import NodeId, TaskKey
 from flamenco_p2p.farm.job_decisions import AssignTask
-from flamenco_p2p.farm.levels import (
-    EARLIER_END,
-)
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import Availability, StatusRequest, Takes
 from flamenco_p2p.manager.work.claims import Extra
 from flamenco_p2p.manager.workers.presence import WorkerHistory
-from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
 
@@ -252,16 +248,13 @@ async def test_a_task_beside_another_one_goes_on_after_a_merge_although_that_one
     assert [*manager.live_state.claims.leases] == [older]
 
 
-@pytest.mark.parametrize("level", [EARLIER_END - 1, EARLIER_END, newest_level()])
-async def test_an_attempt_ends_at_its_loss_only_if_all_members_can_end_it_then(
-    farm: SmallFarm, wait, level
-) -> None:
+async def test_an_attempt_of_a_silent_worker_ends_at_its_loss(farm: SmallFarm, wait) -> None:
     await farm.job(Task())
     task = await farm.gets(await farm.worker())
     wait(3600)
     await farm.manager.worker_sessions.fail_silent_workers(clock.now_ms())
     (attempt,) = await farm.manager.job_reports.attempts(task)
-    assert (attempt.ended_ms - attempt.started_ms < HOUR / 2) == (level >= EARLIER_END)
+    assert attempt.ended_ms - attempt.started_ms < HOUR / 2
 
 
 async def test_the_time_before_a_restart_is_no_work_of_a_machine_that_stays_away(

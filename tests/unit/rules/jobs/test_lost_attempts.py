@@ -6,7 +6,6 @@ from hypothesis import strategies as st
 from msgspec import structs
 
 from flamenco_p2p.common.notices import Notice, causes
-from flamenco_p2p.farm import levels
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.job_decisions import AssignTask, HandBackTasks, ProlongAttempt
 from flamenco_p2p.farm.jobs import Attempt, Task
@@ -38,11 +37,8 @@ def attempt(cause=None, id_=OWN, worker=ANNA):
     )  # fmt: skip
 
 
-STRAY = Case(
-    ANNA, OWN, TASK, job(), [attempt()], levels.CAUSES, is_taken=False, leases=[], is_busy=False,
-    is_on_node=True,
-)  # fmt: skip
-LEASED = STRAY._replace(is_taken=True, leases=[OWN], is_busy=True)
+STRAY = Case(ANNA, OWN, TASK, job(), [attempt()], is_taken=False, leases=[], is_on_node=True)
+LEASED = STRAY._replace(is_taken=True, leases=[OWN])
 GIVEN_UP = STRAY._replace(attempts=[attempt(causes.STOPPED_REPORTING)])
 FIRST_IS_LOST = STRAY._replace(attempt=NEW, attempts=[attempt("", worker=BERT)])
 
@@ -59,7 +55,7 @@ def name_of(decision):
         case AssignTask():
             return "resume" if decision.resumes else "take over" if decision.started_ms else "again"
         case HandBackTasks():
-            return "hand back" if decision.notice else "close" if decision.attempt else "close all"
+            return "hand back" if decision.notice else "close"
         case ProlongAttempt():
             return "prolong"
 
@@ -72,9 +68,8 @@ def name_of(decision):
         (LEASED, {}, RESTART, "hand back"),
         (LEASED, {"attempts": [attempt(causes.RESTARTED, b"old"), attempt()]}, RESTART, "again"),
         (LEASED, {"is_on_node": False}, RESTART, "again"),
-        (LEASED, {"level": 12}, RESTART, "again"),
         (LEASED, {}, RESTART._replace(steps_total=5), "again"),
-        (LEASED, {"level": 12}, RESTART._replace(is_next=False, steps_total=5), "hand back"),
+        (LEASED, {}, RESTART._replace(is_next=False, steps_total=5), "hand back"),
         (LEASED, {}, RESTART._replace(is_next=False, steps_total=5, steps_done=1), ""),
         (GIVEN_UP, {}, RESTART, ""),
         (GIVEN_UP, {}, Running(), "resume"),
@@ -84,28 +79,23 @@ def name_of(decision):
         (GIVEN_UP, {"is_taken": True}, Running(1000), "prolong"),
         (GIVEN_UP, DONE, Running(1000), "prolong"),
         (GIVEN_UP, DONE, Running(60_000), ""),
-        (GIVEN_UP, DONE | {"level": 13}, Running(1000), ""),
         (GIVEN_UP, REQUEUED, Running(), ""),
         (GIVEN_UP, {"is_on_node": False}, Running(), ""),
-        (GIVEN_UP, {"level": 12}, Running(), ""),
         (GIVEN_UP, {"attempts": [*GIVEN_UP.attempts, attempt("", NEW)]}, Running(), ""),
         (GIVEN_UP, {"attempts": [attempt(causes.MOVED_ON_REQUEST)]}, Running(1000), ""),
         (GIVEN_UP, {"worker": BERT}, Running(1000), ""),
         (STRAY, {}, Running(1000), "resume"),
         (STRAY, {}, Stray(0), ""),
         (STRAY, {}, Stray(STRAY_WAIT_MS), "close"),
-        (STRAY, DONE | {"is_busy": True}, Stray(0), "close"),
+        (STRAY, DONE, Stray(0), "close"),
         (STRAY, CANCELED, Stray(0), "close"),
         (STRAY, {"is_on_node": False}, Stray(0), "close"),
-        (STRAY, DONE | {"level": 13}, Stray(0), "close all"),
-        (STRAY, DONE | {"level": 13, "is_busy": True}, Stray(0), ""),
         (LEASED, {}, Stray(STRAY_WAIT_MS), ""),
         (FIRST_IS_LOST, {}, SECOND, "take over"),
         (FIRST_IS_LOST, {}, SECOND._replace(has_files=True), ""),
         (FIRST_IS_LOST, {"is_taken": True}, SECOND, ""),
         (FIRST_IS_LOST, REQUEUED, SECOND, ""),
         (FIRST_IS_LOST, PAUSED, SECOND, ""),
-        (FIRST_IS_LOST, {"level": 12}, SECOND, ""),
     ],
 )
 def test_a_lost_attempt_gets_its_repair(case, changes, sign, expected):
@@ -123,8 +113,8 @@ def cases(draw):
     leases = draw(st.sets(st.sampled_from([b"beside"] if own.ended_ms else [b"beside", OWN])))
     return STRAY._replace(
         attempts=draw(st.permutations([own, *others[: draw(st.integers(0, 2))]])),
-        level=draw(st.integers(12, 15)), leases=leases, is_on_node=draw(st.booleans()),
-        is_taken=OWN in leases or draw(st.booleans()), is_busy=bool(leases) or draw(st.booleans()),
+        leases=leases, is_on_node=draw(st.booleans()),
+        is_taken=OWN in leases or draw(st.booleans()),
         **draw(st.sampled_from([{}, {}, {}, DONE, REQUEUED, PAUSED, CANCELED])),
     )  # fmt: skip
 
@@ -136,34 +126,29 @@ signs = st.one_of(
     st.builds(Stray, times),
     st.builds(Second, st.integers(1, 2), times, st.booleans()),
 )
-FIRST_LEVELS = {
-    "resume": levels.RESUMED_ATTEMPTS, "take over": levels.EARLIER_START,
-    "prolong": levels.PROLONGED_ATTEMPTS, "close": levels.STRAY_ATTEMPTS,
-}  # fmt: skip
 
 
 @given(cases(), signs)
-def test_a_repair_takes_no_work_from_anybody_and_suits_the_level(case, sign):
+def test_a_repair_takes_no_work_from_anybody(case, sign):
     for decision in repairs(case, sign):
-        assert case.level >= FIRST_LEVELS.get(name_of(decision), 0)
         if isinstance(decision, AssignTask) and decision.attempt not in case.leases:
             assert not case.is_taken
             assert (case.task.state, case.task.epoch) == (TaskState.WAITING, 1)
             assert decision.at_once == len(case.leases) + 1
         if isinstance(decision, HandBackTasks):
             assert isinstance(sign, Missed | Stray)
-            if any(decision.attempt in (None, one) for one in case.leases):
+            if decision.attempt in case.leases:
                 assert (sign.has_restarted, sign.steps_done) == (True, 0)
 
 
 @given(cases())
 def test_no_attempt_stays_open_without_a_lease(case):
-    case = case._replace(leases=[], is_busy=case.is_busy and case.level >= levels.STRAY_ATTEMPTS)
+    case = case._replace(leases=[])
     (decision,) = repairs(case, Stray(STRAY_WAIT_MS))
-    assert name_of(decision) in ("close", "close all")
+    assert name_of(decision) == "close"
 
 
 @given(cases())
 def test_a_stray_attempt_waits_exactly_if_its_worker_could_resume_it(case):
-    case = case._replace(leases=[], is_busy=False)
+    case = case._replace(leases=[])
     assert bool([*repairs(case, Stray(0))]) != bool([*repairs(case, Running())])

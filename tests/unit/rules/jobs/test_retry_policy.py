@@ -57,11 +57,6 @@ def test_workers_that_fail_everything_say_nothing_about_a_task() -> None:
     assert not judge_failure(facts, THRESHOLDS).hard
 
 
-def test_where_workers_cannot_repeat_a_task_it_fails_when_all_have_tried() -> None:
-    facts = FailureFacts(tries=tries("a1"), untried=0, others=0, may_repeat=False)
-    assert judge_failure(facts, THRESHOLDS).hard
-
-
 def test_a_worker_is_blocked_at_its_third_failed_task_if_others_complete_them() -> None:
     blocked = [
         judge_failure(

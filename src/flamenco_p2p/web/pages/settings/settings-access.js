@@ -34,12 +34,11 @@ class FarmAccess extends Component {
 
   /** @param {any} access */
   #open(access) {
-    const outdated = access.machines.some((/** @type {any} */ one) => one.outdated);
     return html`<p>This farm is <strong>open</strong>: everybody on a network that it trusts can submit jobs, and so run programs on all its machines.</p>
       <h2>If you lock it</h2>
       <ul class="effects">${access.effects.map((/** @type {string} */ effect) => html`<li>${effect}</li>`)}</ul>
       ${machineList(access)}
-      <p><button class="primary" ?disabled=${outdated} @click=${() => lock(access)}>Lock the farm</button></p>
+      <p><button class="primary" @click=${() => lock(access)}>Lock the farm</button></p>
       <h2>Join a locked farm</h2>
       <p class="dim">With a code from that farm, this machine joins it, and brings its jobs along.</p>
       ${joinForm()}`;
@@ -90,8 +89,7 @@ class FarmAccess extends Component {
 /** @param {any} access */
 const machineList = ({ locked, machines, workers }) => html`<ul class="rows" aria-label="Machines that are let in">
   ${repeat(machines, (/** @type {any} */ one) => one.node + one.id, (/** @type {any} */ one) => html`<li>
-    <span><strong>${one.name}</strong> <span class="dim"><code>${one.fingerprint}</code> ${one.online ? '' : 'not connected'} ${one.outside ? 'outside' : ''} ${one.temporary ? 'temporary' : ''} ${one.replaced ? '(replaced: the next lock leaves it out)' : ''}</span>
-      ${one.outdated ? html`<span class="fails">must be updated first</span>` : ''}</span>
+    <span><strong>${one.name}</strong> <span class="dim"><code>${one.fingerprint}</code> ${one.online ? '' : 'not connected'} ${one.outside ? 'outside' : ''} ${one.temporary ? 'temporary' : ''} ${one.replaced ? '(replaced: the next lock leaves it out)' : ''}</span></span>
     ${one.node === farm.node ? html`<p class="dim">serves this page</p>` : locked ? actionButton(removeMachine, [one]) : ''}</li>`)}
   ${repeat(workers, (/** @type {any} */ one) => one.id, (/** @type {any} */ one) => html`<li>
     <span><strong>${one.name}</strong> <span class="dim">Flamenco’s worker, ${one.address}</span></span>${actionButton(removeWorker, [one])}</li>`)}</ul>`;

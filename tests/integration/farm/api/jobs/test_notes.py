@@ -1,16 +1,11 @@
 """A job's note, over HTTP, in the command and in the library."""
 
 import json
-from contextlib import closing
 
 import pytest
 from click.testing import CliRunner
 
 import flamenco_p2p
-from flamenco_p2p.cluster import membership
-from flamenco_p2p.manager.jobs import control
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
-from tests.integration.farm.api.requests import Farm
 from tests.integration.farm.terminal import program
 
 TEXT = ' <b>Zoë</b> says: "50 % {name}"\nflamenco-p2p resume last 🎬 '
@@ -67,18 +62,6 @@ def test_command_and_library_show_and_change_the_note(farm, tmp_path):
     assert job.refresh().note == ""
     with pytest.raises(flamenco_p2p.FarmError, match="at most 1,000"):
         job.set_note("x" * 1001)
-
-
-def test_a_note_is_refused_while_a_member_is_older(tmp_path, monkeypatch):
-    monkeypatch.setattr(membership, "newest_level", lambda: 9)
-    monkeypatch.setattr(control, "_LEVEL_WAIT_S", 0)
-    with NodeInAThread(tmp_path) as node, closing(Farm(node.url)) as farm:
-        job = farm.submit()["id"]
-        refusal = edit(farm, job, note="x").says(409).message
-        assert "older flamenco-p2p" in refusal
-        assert "Update them to change a job's note." in refusal
-        edit(farm, job, priority=7).says(204)
-        farm.ask("GET", "/api/v3/jobs?search=x").says(200)
 
 
 def test_the_journal_tells_versions_of_a_job_apart(farm):

@@ -10,9 +10,7 @@ from contextlib import closing
 import pytest
 from click.testing import CliRunner
 
-from flamenco_p2p.cluster import membership
 from flamenco_p2p.farm.ids import format_id
-from flamenco_p2p.manager.jobs import control
 from tests.integration.farm.api.files.test_outputs import P2P, give, named
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm
@@ -58,15 +56,6 @@ def test_a_set_is_kept_with_its_jobs_and_a_bad_one_is_refused(farm):
         farm.ask("POST", f"{P2P}/sets/{whole}/setstatus", {"status": status, "reason": ""}).says(
             code
         )
-
-
-def test_a_set_is_refused_while_a_member_is_older(tmp_path, monkeypatch):
-    monkeypatch.setattr(membership, "newest_level", lambda: 9)
-    monkeypatch.setattr(control, "_LEVEL_WAIT_S", 0)
-    with NodeInAThread(tmp_path) as node, closing(Farm(node.url)) as farm:
-        refusal = farm.ask("POST", "/api/v3/jobs", farm.submission(set=MEMBER)).says(409)
-        assert "Update them" in refusal.message
-        assert farm.get(f"/jobs?set={MEMBER['id']}")["jobs"] == []
 
 
 def test_commands_take_the_whole_set_and_leave_ended_jobs_alone(own_farm, run):
