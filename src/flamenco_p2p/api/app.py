@@ -86,6 +86,7 @@ def make_app(farm: Farm) -> web.Application:
             middleware.addressee_middleware,
             gate.middleware,
             access_middleware,
+            middleware.version_middleware,
             middleware.options_middleware,
             visitors.middleware,
             middleware.masking_middleware,
@@ -114,7 +115,13 @@ def make_app(farm: Farm) -> web.Application:
         )
     )
     app.on_response_prepare.extend(
-        (_remove_content_type, add_age_header, disable_proxy_buffering, origins.add_cors_headers)
+        (
+            _remove_content_type,
+            add_age_header,
+            middleware.add_version_header,
+            disable_proxy_buffering,
+            origins.add_cors_headers,
+        )
     )
     return app
 

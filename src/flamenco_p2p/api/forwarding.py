@@ -20,28 +20,21 @@ from aiohttp.typedefs import Handler
 from msgspec import DecodeError, Struct, json
 from yarl import URL
 
-from flamenco_p2p import __version__, clock
+from flamenco_p2p import clock
 from flamenco_p2p.api import request_context
 from flamenco_p2p.api.queries import parse_number
 from flamenco_p2p.api.request_context import Farm, client_disconnected, context_of, routing_of
 from flamenco_p2p.api.streaming import EVENT_STREAM_TYPE, disconnect
-from flamenco_p2p.client.connection import new_session
+from flamenco_p2p.client.connection import NODE_VERSION, new_session
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.status import ClusterStatus
-from flamenco_p2p.common.errors import NotManager, TemporarilyUnavailable
-from flamenco_p2p.common.versions import version_key
+from flamenco_p2p.common.errors import NotManager, OtherVersion, TemporarilyUnavailable, WrongNode
 from flamenco_p2p.farm.cluster import Manager
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
 from flamenco_p2p.wire.farm_info import Error
 from flamenco_p2p.wire.lock import CALLER_HEADER, format_caller
-from flamenco_p2p.wire.older_nodes import (
-    lacks_route,
-    may_need_update,
-    update_advice,
-    with_advice,
-)
 from flamenco_p2p.wire.route import Routing
 
 MANAGER_WAIT_S = 10.0
@@ -249,6 +242,7 @@ class ManagerClient:
     async def session_context(self, _: web.Application) -> AsyncIterator[None]:
         async with (
             new_session(
+                headers=NODE_VERSION,
                 sockets=self._new_socket,
                 timeout=aiohttp.ClientTimeout(sock_connect=CONNECT_TIMEOUT_S),
                 auto_decompress=False,
@@ -292,16 +286,14 @@ class ManagerClient:
     async def _relay_response(
         self, forwarded: _ForwardedRequest, answer: aiohttp.ClientResponse
     ) -> web.StreamResponse | None:
-        if answer.status == 421:  # The node is not the manager, or another node has its address.
+        # The node is not the manager, another node has its address, or it has just been updated.
+        if answer.status in (WrongNode.status, OtherVersion.status):
             return None
         length = answer.content_length
         is_short = length is not None and length <= request_context.CHUNK_BYTES
         if is_short or answer.status in (204, 304):
-            body = await relayed_body(answer, self._cluster, forwarded.manager.id)
-            short = web.Response(body=body, status=answer.status)
+            short = web.Response(body=await answer.read(), status=answer.status)
             short.headers.update(response_headers(answer))
-            if body:  # `relayed_body` may have added advice, which changes the length.
-                short.headers[hdrs.CONTENT_LENGTH] = str(len(body))
             # Wait until this node has applied the change, so that the client finds it here, too.
             if (index := answer.headers.get(APPLIED_INDEX, "")).isdecimal():
                 await self._cluster.replica.wait_applied(int(index), CATCH_UP_TIMEOUT_S)
@@ -357,25 +349,6 @@ class ManagerClient:
         no_linger = struct.pack("hh" if sys.platform == "win32" else "ii", 1, 0)
         created.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, no_linger)
         return created
-
-
-async def relayed_body(
-    answer: aiohttp.ClientResponse, cluster: ClusterStatus, node: bytes | None
-) -> bytes:
-    """Return the body of another node's answer, to pass it on to the client.
-
-    If the request has failed because that node is too old, the body gets advice to update it.
-    """
-    status, body = answer.status, await answer.read()
-    if not may_need_update(status, body):
-        return body
-    older = {
-        one.name: one.version
-        for one in cluster.nodes()
-        if one.id == node
-        and (lacks_route(status, body) or version_key(one.version) < version_key(__version__))
-    }
-    return with_advice(status, body, update_advice(older))
 
 
 def response_headers(answer: aiohttp.ClientResponse) -> dict[str, str]:

@@ -1,12 +1,11 @@
 """Handlers for the farm's nodes: list them, accept farms, leave and stop."""
 
 import asyncio
-import re
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
-from aiohttp import hdrs, web
+from aiohttp import web
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.api.access import failure_for, is_from_this_machine, require_own_user
@@ -27,7 +26,6 @@ from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER, Address
 from flamenco_p2p.wire.json import rfc3339
 
 _GOODBYE_S: Final = 3.0
-_ADDON_WITHOUT_UPDATES: Final = re.compile(r"flamenco-p2p add-on/0\.[23]\.")
 
 CONNECT_TIMEOUT_S: Final = 3.0
 _LARGEST_PORT: Final = 65535
@@ -37,20 +35,6 @@ async def get_cluster(request: web.Request) -> wire.Cluster:
     if is_from_this_machine(request):
         await request.app[FARM].firewall.refresh()
     return render_cluster(request)
-
-
-def _unplugging(request: web.Request) -> Unplugging:
-    """Return the notice that tells whether this machine can be unplugged from the farm.
-
-    Add-ons before 0.4.0 never look for an update, but they show this notice. So if there is nothing
-    to say about unplugging, they get advice to update instead.
-    """
-    is_here = is_from_this_machine(request)
-    own = request.app[FARM].missing_nodes.unplugging if is_here else Unplugging()
-    if own.text or not _ADDON_WITHOUT_UPDATES.match(request.headers.get(hdrs.USER_AGENT, "")):
-        return own
-    line, page = "The farm has a newer add-on", request.url.origin()
-    return Unplugging(f"{line}. Download it at {page}/get, and drag it into Blender.", line=line)
 
 
 def render_cluster(request: web.Request) -> wire.Cluster:
@@ -95,7 +79,7 @@ def render_cluster(request: web.Request) -> wire.Cluster:
         refusals=view.refusals,
         unreachable=why_unreachable(farm.config.host),
         disconnected=farm.missing_nodes.why_disconnected(),
-        unplugging=_unplugging(request),
+        unplugging=farm.missing_nodes.unplugging if is_from_this_machine(request) else Unplugging(),
         locked=farm.lock.connector.locked,
         removed=farm.applicant.is_removed,
         failing_channels={

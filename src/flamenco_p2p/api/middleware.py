@@ -1,4 +1,4 @@
-"""Small middlewares: errors, the addressee, OPTIONS, indented JSON, secrets, the requester.
+"""Small middlewares: errors, addressee, version, OPTIONS, indented JSON, secrets, requester.
 
 Errors are sent as JSON, with two exceptions. A browser that may not open a page gets the reason as
 plain text. And while the farm has no manager, workers get a response that they can cope with, as
@@ -15,10 +15,12 @@ from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 from msgspec import UNSET
 
+from flamenco_p2p import __version__
 from flamenco_p2p.api import request_context
 from flamenco_p2p.api.request_context import FARM, context_of, empty_response, routing_of
 from flamenco_p2p.common import errors
 from flamenco_p2p.common.errors import FarmError, NotAllowed, TemporarilyUnavailable, WrongNode
+from flamenco_p2p.common.handshake import VERSION_HEADER, other_version, read_caller
 from flamenco_p2p.farm.ids import parse_id
 from flamenco_p2p.farm.journal import CURRENT_REQUESTER, Requester
 from flamenco_p2p.rules.cluster.network_interfaces import parse_ip
@@ -105,6 +107,21 @@ async def addressee_middleware(request: web.Request, handler: Handler) -> web.St
     if addressee is not None and parse_id(addressee) != request.app[FARM].node_id:
         raise WrongNode("Another node has this address.", remedy="Start the one that you mean.")
     return await handler(request)
+
+
+@web.middleware
+async def version_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Refuse this program's commands, scripts, add-ons and nodes if they have another version."""
+    if (caller := read_caller(request.headers)) is not None:
+        kind, version = caller
+        route = request.match_info.route
+        if version != __version__ and not request_context.works_across_versions(route):
+            raise other_version(kind, version, __version__, f"{request.scheme}://{request.host}")
+    return await handler(request)
+
+
+async def add_version_header(_: web.Request, response: web.StreamResponse) -> None:
+    response.headers[VERSION_HEADER] = __version__
 
 
 @web.middleware

@@ -12,10 +12,10 @@ from aiohttp import hdrs, web
 from yarl import URL
 
 from flamenco_p2p import clock
-from flamenco_p2p.api.forwarding import relayed_body, response_headers
+from flamenco_p2p.api.forwarding import response_headers
 from flamenco_p2p.api.request_context import FARM, read_body
 from flamenco_p2p.api.streaming import disconnect, send_chunks
-from flamenco_p2p.client.connection import new_session
+from flamenco_p2p.client.connection import NODE_VERSION, new_session
 from flamenco_p2p.client.lines import NotAMember
 from flamenco_p2p.common.errors import TemporarilyUnavailable, Unknown, WrongNode
 from flamenco_p2p.farm.cluster import NodeView
@@ -63,8 +63,7 @@ async def forward_to_node(request: web.Request, url: str) -> web.Response:
         ) as response:
             if response.status == WrongNode.status:
                 raise NotAMember
-            node = parse_id(request.match_info["node_id"])
-            body = await relayed_body(response, request.app[FARM].cluster, node)
+            body = await response.read()
             return web.Response(
                 body=body, status=response.status, content_type=response.content_type
             )
@@ -153,8 +152,9 @@ async def monitoring_context(app: web.Application) -> AsyncIterator[None]:
     """Measure this machine's load and hold a client for other nodes while the application runs."""
     app[COMMAND_LOCK] = asyncio.Lock()
     app[LOAD_HISTORY] = LoadHistory(app[FARM].files.root.parent)
+    sockets = app[FARM].lock.connector.new_socket
     async with (
-        new_session(sockets=app[FARM].lock.connector.new_socket) as app[NODE_CLIENT],
+        new_session(headers=NODE_VERSION, sockets=sockets) as app[NODE_CLIENT],
         background(app[LOAD_HISTORY].run()),
     ):
         yield

@@ -99,6 +99,8 @@ OPEN_PAGES: Final = frozenset({
 
 WORKER_ROUTES: Final = frozenset(op.operation_id for op in ROUTES if op.worker_auth)
 
+_ACROSS_VERSIONS: Final = frozenset(op.operation_id for op in ROUTES if op.across_versions)
+
 _ROLES: Final = {op.operation_id: op.role for op in ROUTES} | {ARTIFACT_ROUTE: Role.LOOK}
 
 _ROUTING: Final = {op.operation_id: op.routing for op in ROUTES} | {
@@ -410,6 +412,15 @@ def role_of(route: web.AbstractRoute) -> Role:
     if route.resource.canonical in OPEN_PAGES:
         return Role.OPEN
     return _ROLES.get(route.name or "", Role.UNDECLARED)
+
+
+def works_across_versions(route: web.AbstractRoute) -> bool:
+    """Return whether callers of other versions may use a route.
+
+    They may also use the open pages, which include the downloads of the program and the add-on.
+    """
+    is_open_page = route.resource is not None and route.resource.canonical in OPEN_PAGES
+    return is_open_page or route.name in _ACROSS_VERSIONS
 
 
 def routing_of(route: str | None) -> Routing:

@@ -34,7 +34,7 @@ from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster.network.discovery import SERVICE, UDP_PORT
 from flamenco_p2p.cluster.upkeep import FULL_MESH_BELOW_NODES
-from flamenco_p2p.common.errors import FarmError, Locked, Unknown, WrongNode
+from flamenco_p2p.common.errors import FarmError, Locked, OtherVersion, Unknown, WrongNode
 from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.config import DEFAULT_PORT, load_config
 from flamenco_p2p.data_folder import read_start_options
@@ -158,10 +158,11 @@ def _firewalls(facts: DoctorFacts) -> tuple[Firewall, ...] | None:
 
 
 async def _refusal_at(url: str) -> str:
-    """Return the words with which a locked or closed node refuses the doctor; else ""."""
+    """Return the words with which a node is locked, closed or of another version; else ""."""
     async with FarmClient(url) as farm:
         answer = await _answer_or_error(farm.call(routes.GET_CLUSTER))
-    return answer.why if isinstance(answer, _NoAnswer) and answer.status == Locked.status else ""
+    refusals = (Locked.status, OtherVersion.status)
+    return answer.why if isinstance(answer, _NoAnswer) and answer.status in refusals else ""
 
 
 async def _failing_workers(url: str) -> tuple[FailingWorker, ...]:
@@ -320,8 +321,7 @@ async def probe_peers(
             other = replace(other, reached=True, loses_large_packets=True)
         if cluster.locked:  # its nodes refuse every doctor but their own
             other = replace(other, refusal="")
-        is_relayed = node.relayed or (cluster.locked and not node.url)  # older nodes lack the field
-        return replace(other, relayed=is_relayed and node.online)
+        return replace(other, relayed=node.relayed and node.online)
 
     async with asyncio.TaskGroup() as group:
         tasks = [group.create_task(probe(node)) for node in others[:MAX_PEERS]]
@@ -369,12 +369,14 @@ async def _probe_peer(node: ClusterNode, port: int, heard_at: str) -> OtherNode:
         if isinstance(answer, _NoAnswer):
             if answer.status == Locked.status:  # it tells only other nodes more
                 return replace(known, reached=True, refusal=answer.why)
+            if answer.status == OtherVersion.status:  # the check of versions reports it
+                return replace(known, reached=True)
             has_moved = answer.status in (WrongNode.status, Unknown.status)  # or a web server
             known = replace(known, unreachable_reason=answer.why, has_moved=has_moved)
             return replace(known, refuses=answer.is_refused)
         known = replace(known, reached=True, clock_skew_s=_clock_skew_s(answer, took_s))
         reach = await _answer_or_error(farm.call(routes.CHECK_REACHABILITY, query={"port": port}))
-    if isinstance(reach, _NoAnswer):  # an older node, without this request
+    if isinstance(reach, _NoAnswer):
         return known
     return replace(known, can_call_back=reach.reached, call_back_error=reach.why)
 
@@ -424,6 +426,8 @@ async def _answer_or_error[T](request: Awaitable[T]) -> T | _NoAnswer:
         return _NoAnswer("no answer")
     except FarmUnreachable as error:
         return _NoAnswer(error.why, is_refused=error.is_due_to(ConnectionRefusedError))
+    except OtherVersion as error:
+        return _NoAnswer(str(error), error.status)
     except FarmError as error:
         return _NoAnswer(str(error), error.answered if isinstance(error, FarmSaid) else 0)
 

@@ -23,7 +23,6 @@ from flamenco_p2p.wire.configuration import (
     VariablesList,
     VariableValue,
 )
-from flamenco_p2p.wire.older_nodes import if_new
 
 BOOLEAN_WORDS: Final = {
     "true": True, "yes": True, "on": True, "false": False, "no": False, "off": False,
@@ -94,10 +93,8 @@ def _fetch_setting(key: str) -> tuple[ShownSetting, AnyJson]:
     for plain in call_farm(FarmClient.settings):
         if (setting := as_record(plain, ShownSetting)).key == key:
             return setting, plain
-    advice = if_new(call_farm(FarmClient.update_advice))
     raise Refused(
-        f"There is no setting “{key}”.",
-        remedy=f"List all settings with `flamenco-p2p settings`.{advice}",
+        f"There is no setting “{key}”.", remedy="List all settings with `flamenco-p2p settings`."
     )
 
 

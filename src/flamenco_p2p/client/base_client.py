@@ -7,7 +7,7 @@ import msgspec
 
 from flamenco_p2p.client.connection import Answer, Connection, as_json
 from flamenco_p2p.client.errors import StrangeAnswer
-from flamenco_p2p.wire.older_nodes import parse_answer
+from flamenco_p2p.wire.lenient_answers import parse_answer
 from flamenco_p2p.wire.route import Media, Query, Route, annotation_of
 
 AnyJson = dict[str, Any]
@@ -33,7 +33,7 @@ class Reply[T](msgspec.Struct, frozen=True):
 
     @property
     def record(self) -> T:
-        """The answer as the route declares it; see `parse_answer` for other versions."""
+        """The answer as the route declares it; see `parse_answer`."""
         if (wanted := self._declared_type()) is None:
             return cast("T", None)
         body, plain = self.answer.body, annotation_of(wanted) and get_args(wanted)[0]
@@ -75,7 +75,7 @@ class BaseClient:
     ) -> T:
         """Call a route and return its answer. `ids` fill the placeholders of its path.
 
-        Raises `FarmUnreachable`, `FarmSaid` and `StrangeAnswer`.
+        Raises `FarmUnreachable`, `FarmSaid`, `OtherVersion` and `StrangeAnswer`.
         """
         return (await self.send(route, *ids, body=body, **options)).record
 
@@ -114,6 +114,8 @@ class BaseClient:
             headers=headers,
             limit_s=options.get("limit_s", route.limit_s),
         )
+        if not route.across_versions:
+            await self._node.require_same_version(answer.headers)
         return Reply(route, answer.must_be(*route.answers, *route.other_answers))
 
     async def _json(

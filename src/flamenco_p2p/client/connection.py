@@ -16,19 +16,16 @@ from yarl import URL
 from flamenco_p2p import __version__
 from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.trust import SystemTrust
-from flamenco_p2p.common.errors import FarmError
-from flamenco_p2p.common.versions import version_key
-from flamenco_p2p.routes import GET_CLUSTER
+from flamenco_p2p.common import handshake
+from flamenco_p2p.common.errors import FarmError, OtherVersion
+from flamenco_p2p.routes import GET_VERSION
 from flamenco_p2p.rules.errors import certificate_problem
 from flamenco_p2p.system.errors import connection_error_text
 from flamenco_p2p.wire.cluster.peer_protocol import ADDRESSEE_HEADER
-from flamenco_p2p.wire.farm_info import Cluster
-from flamenco_p2p.wire.older_nodes import (
-    may_need_update,
-    update_advice,
-    with_advice,
-)
 from flamenco_p2p.wire.route import USUAL_LIMIT_S
+
+NODE_VERSION: Final = {handshake.VERSION_HEADER: __version__}
+"""The header of a node's requests to other nodes."""
 
 _CONNECT_LIMIT_S: Final = 5.0
 _SILENCE_LIMIT_S: Final = 60.0  # for streams; a node sends something at least every 30 s
@@ -70,18 +67,24 @@ class Answer(Struct, frozen=True):
             raise StrangeAnswer(self.url, str(error)) from error
 
     def must_be(self, *statuses: int) -> Self:
-        """Raise `FarmSaid` if the status is none of these."""
+        """Raise `FarmSaid` or `OtherVersion` if the status is none of these."""
         if self.status in statuses:
             return self
         said = _Message(f"The node answered with status {self.status}.")
         with suppress(msgspec.DecodeError):
             said = msgspec.json.decode(self.body, type=_Message)
+        if self.status == OtherVersion.status and handshake.VERSION_HEADER in self.headers:
+            raise OtherVersion(said.message)
         raise FarmSaid(self.status, said.message, is_for_other_machine=said.is_for_other_machine)
 
 
 class _Message(msgspec.Struct):
     message: str
     is_for_other_machine: bool = False
+
+
+class _Build(msgspec.Struct):
+    git: str
 
 
 class Connection:
@@ -93,11 +96,12 @@ class Connection:
 
     def __init__(self, url: str, user: str = "", addressee: str = "") -> None:
         self.url = node_url(url)
-        self._headers = {"User-Agent": f"flamenco-p2p/{__version__}", "From": quote(user)}
+        self._headers = {"User-Agent": handshake.user_agent(__version__), "From": quote(user)}
         if addressee:
             self._headers[ADDRESSEE_HEADER] = addressee
         self.credentials: tuple[str, str] | None = None
         self._session: aiohttp.ClientSession | None = None
+        self._unstated_version: str | None = None  # of a server whose answers lack the header
 
     async def __aenter__(self) -> Self:
         self._session = new_session(headers=self._headers, cookie_jar=aiohttp.CookieJar())
@@ -126,34 +130,43 @@ class Connection:
         if body is not None:
             sent["Content-Type"] = kind
         async with self._request(method, path, limit_s, sent, body) as response:
-            return await self._answer(path, response)
+            return await self._answer(response)
 
-    async def _answer(self, path: str, response: aiohttp.ClientResponse) -> Answer:
-        status, body = response.status, await response.read()
-        if may_need_update(status, body) and path != GET_CLUSTER.path:
-            body = with_advice(status, body, await self.update_advice())
-        return Answer(self.url, status, response.headers, body)
+    async def _answer(self, response: aiohttp.ClientResponse) -> Answer:
+        return Answer(self.url, response.status, response.headers, await response.read())
 
-    async def update_advice(self) -> str:
-        """Return the remedy if the node or its manager is older than this program; else ""."""
-        try:
-            farm = (await self.call("GET", GET_CLUSTER.path)).must_be(200).read_as(Cluster)
-        except FarmError:  # another program, or a wrong address
-            return ""
-        manager = None if farm.manager is None else farm.manager.id
-        itself = f"http://{URL(self.url).host_port_subcomponent}/"  # as a node lists itself
-        asked = (one for one in farm.nodes if one.id == manager or one.url == itself)
-        own = version_key(__version__)
-        return update_advice(
-            {one.name: one.version for one in asked if version_key(one.version) < own}
-        )
+    async def require_same_version(self, headers: Mapping[str, str]) -> None:
+        """Raise `OtherVersion` if an answer is from a node that does not check versions itself.
+
+        Such nodes, up to 0.5.0, lack the header. So do Flamenco's manager and a proxy's errors,
+        which pass.
+        """
+        if handshake.VERSION_HEADER in headers:
+            return
+        if self._unstated_version is None:
+            self._unstated_version = await self._ask_version()
+        if self._unstated_version not in ("", __version__):
+            raise handshake.other_version(
+                handshake.CallerKind.PROGRAM,
+                __version__,
+                self._unstated_version,
+                str(URL(self.url).origin()),
+            )
+
+    async def _ask_version(self) -> str:
+        """Return the node's version; "" if something else answers, or nothing."""
+        with suppress(FarmError):
+            answer = await self.call("GET", GET_VERSION.path)
+            return handshake.version_in_build(answer.must_be(200).read_as(_Build).git)
+        return ""
 
     @asynccontextmanager
     async def stream(self, path: str) -> AsyncIterator[AsyncIterator[bytes]]:
-        """Read an answer of any length in chunks. Raises `FarmUnreachable`, `FarmSaid`."""
+        """Read an answer of any length in chunks. Raises `FarmError`."""
         async with self._request("GET", path, limit_s=None, headers={}, body=None) as response:
+            await self.require_same_version(response.headers)
             if response.status != 200:
-                (await self._answer(path, response)).must_be(200)
+                (await self._answer(response)).must_be(200)
             yield response.content.iter_any()
 
     @asynccontextmanager

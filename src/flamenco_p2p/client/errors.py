@@ -35,12 +35,12 @@ class FarmSaid(FarmError):
 
 
 class StrangeAnswer(InternalError):
-    """The answer does not follow the API: another program sent it, or a very different version."""
+    """The answer does not follow the API: another program has sent it."""
 
     def __init__(self, url: str, why: str) -> None:
         super().__init__(
             f"{url} sent an invalid answer ({why}).",
-            remedy="Check the address, and that both machines have about the same version.",
+            remedy="Check the address.",
         )
 
 

@@ -38,10 +38,6 @@ class FarmClient(
     async def version(self) -> FarmVersion:
         return (await self.send(routes.GET_VERSION)).answer.read_as(FarmVersion)
 
-    async def update_advice(self) -> str:
-        """Return which machines to update, if the node or its manager is older; else ""."""
-        return await self._node.update_advice()
-
     async def farm_status(self) -> str:
         return str((await self.call(routes.GET_FARM_STATUS)).status)
 

@@ -89,7 +89,7 @@ class FileMethods(BaseClient):
         identity = itemgetter("task_id", "epoch", "path")  # two nodes may have other versions of it
         async for page in self.pages(routes.FETCH_JOB_OUTPUTS, job, fresh=True):
             # Only the submitting node sees what is in its folder. Either answer may be the
-            # manager's: the first from an older node, the second while a node is behind.
+            # manager's, while the node is behind.
             here = {}
             if any(output.get("home") for output in page.json["outputs"]):
                 with suppress(FarmSaid):  # the job is too new for it

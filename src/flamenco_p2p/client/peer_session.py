@@ -8,7 +8,7 @@ import aiohttp
 import msgspec
 from yarl import URL
 
-from flamenco_p2p.client.connection import as_json, new_session
+from flamenco_p2p.client.connection import NODE_VERSION, as_json, new_session
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer, as_unreachable
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.farm.ids import NodeId, format_id
@@ -29,7 +29,11 @@ class PeerSession:
 
     async def __aenter__(self) -> Self:
         self._session = new_session(
-            headers={NODE_HEADER: format_id(self._node), "Accept-Encoding": "identity"},
+            headers={
+                NODE_HEADER: format_id(self._node),
+                "Accept-Encoding": "identity",
+                **NODE_VERSION,
+            },
             timeout=aiohttp.ClientTimeout(sock_connect=CONNECT_S, sock_read=SILENCE_S),
             sockets=lines_of(self._node).new_socket,
             read_bufsize=READ_BYTES,

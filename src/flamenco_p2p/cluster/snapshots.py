@@ -18,7 +18,7 @@ import aiohttp
 from msgspec import Struct
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.client.connection import new_session
+from flamenco_p2p.client.connection import NODE_VERSION, new_session
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.common.errors import TemporarilyUnavailable, Unknown
@@ -347,7 +347,9 @@ async def download_snapshot(
     progress_s = clock.steady_s()
     try:
         await asyncio.to_thread(download.find_partial_file)
-        async with new_session(timeout=timeout, sockets=lines_of(node).new_socket) as session:
+        async with new_session(
+            headers=NODE_VERSION, timeout=timeout, sockets=lines_of(node).new_socket
+        ) as session:
             while True:
                 before = download.received
                 problem = await download.continue_download(session)

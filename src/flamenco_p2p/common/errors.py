@@ -94,6 +94,12 @@ class Unfitting(Refused):
     status = 422
 
 
+class OtherVersion(Refused):
+    """The caller and the node have different versions of this program; see `handshake`."""
+
+    status = 426
+
+
 class TemporarilyUnavailable(FarmError):
     status = 503
 

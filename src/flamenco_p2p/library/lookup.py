@@ -21,7 +21,6 @@ from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.library.target import NodeNotResponding, NodeNotRunning, TargetNode
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs import Job
-from flamenco_p2p.wire.older_nodes import if_new
 
 _LISTED_BY: Final = {"task": "tasks JOB", "machine": "workers"}
 _CANDIDATES_SHOWN: Final = 8
@@ -166,7 +165,7 @@ async def find_job_type(farm: FarmClient, name: str) -> dict[str, Any]:
     known = ", ".join(job_type.name for job_type in listed)
     raise Refused(
         f"The farm has no job type “{name}”.",
-        remedy=f"It has: {known or 'none'}.{if_new(await farm.update_advice())}",
+        remedy=f"It has: {known or 'none'}.",
     )
 
 

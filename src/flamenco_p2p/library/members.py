@@ -14,6 +14,7 @@ from flamenco_p2p.client.errors import TOO_SLOW, FarmSaid, FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import (
     FarmError,
+    OtherVersion,
     Refused,
     TemporarilyUnavailable,
     Unknown,
@@ -68,6 +69,9 @@ class Members:
         self.is_lost = True
         if self._listed_s == -math.inf:  # the address may be wrong, so waiting would not help
             raise errors[self.named[0]]
+        for failure in errors.values():
+            if isinstance(failure, OtherVersion):  # the farm was updated meanwhile
+                raise failure
         raise TemporarilyUnavailable(
             "No node of the farm answers.", remedy="Start one with `flamenco-p2p`."
         ) from errors[self.named[0]]
@@ -139,6 +143,16 @@ class Members:
         return isinstance(error, TemporarilyUnavailable | NodeNotRunning | NodeNotResponding)
 
 
+def outage_notice(error: FarmError) -> str:
+    """Return what a waiting person is told after a failed request.
+
+    Raises `OtherVersion`, as waiting would not help then.
+    """
+    if isinstance(error, OtherVersion):
+        raise error
+    return NO_NODE_NOTICE
+
+
 def pauses_for(seconds: float) -> Iterator[float]:
     """Yield pauses between tries for this long, counted from the first failure."""
     until_s = clock.steady_s() + seconds
@@ -158,15 +172,19 @@ class Event(NamedTuple):
 
 
 async def all_events(target: Connectable, topics: Sequence[str]) -> AsyncGenerator[Event]:
-    """Yield events without an end."""
+    """Yield events without an end. Raises `OtherVersion`, as waiting would not help then."""
     while True:
-        with suppress(FarmError):  # requests for the present state report it
+        try:
             async with (
                 target.connect() as farm,
                 aclosing(farm.events(topics, first="connected")) as events,
             ):
                 async for event in events:
                     yield Event(*event)
+        except OtherVersion:
+            raise
+        except FarmError:
+            pass  # requests for the present state report it
         await asyncio.sleep(RETRY_S)
 
 
@@ -186,11 +204,12 @@ async def follow_job(
 
     async def listen() -> None:
         topics = ["/jobs", f"/jobs/{job}"] if on_events else ["/jobs"]
-        async with aclosing(all_events(target, topics)) as stream:
-            async for event in stream:
-                if event.name != "jobs" or as_record(event.data, EventJobUpdate).id == job:
-                    events.append(event)
-                    arrived.set()
+        with suppress(OtherVersion):  # `poll` reports it
+            async with aclosing(all_events(target, topics)) as stream:
+                async for event in stream:
+                    if event.name != "jobs" or as_record(event.data, EventJobUpdate).id == job:
+                        events.append(event)
+                        arrived.set()
 
     # A task group would cancel the caller's code between two items.
     listener = asyncio.get_running_loop().create_task(listen())

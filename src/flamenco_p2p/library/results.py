@@ -26,7 +26,7 @@ from flamenco_p2p.files.output_folder import (
     folder_of_frames,
 )
 from flamenco_p2p.library.download import Download, FetchCount
-from flamenco_p2p.library.members import NO_NODE_NOTICE
+from flamenco_p2p.library.members import outage_notice
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.store.local.output_folders import OutputFolders
 from flamenco_p2p.system.disk import lock, unlock
@@ -68,8 +68,8 @@ async def wait_for_results(
             if error.answered == 404 and files is None:
                 return  # the job was deleted
             notice(str(error))
-        except FarmError:
-            notice(NO_NODE_NOTICE)
+        except FarmError as error:
+            notice(outage_notice(error))
         else:
             total, delivered = files.outputs.files, files.outputs.delivered
             if delivered >= total:

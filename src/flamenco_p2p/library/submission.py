@@ -22,7 +22,6 @@ from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE
 from flamenco_p2p.common.jobs.variants import Combination, folder_name, placed
 from flamenco_p2p.common.notices import versions
-from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.library import job_builder
 from flamenco_p2p.library.job_builder import JobRequest
@@ -40,7 +39,6 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.wire.job_types import AvailableJobType
 from flamenco_p2p.wire.jobs import Job
-from flamenco_p2p.wire.older_nodes import if_new
 from flamenco_p2p.wire.submissions import (
     BlenderProfile,
     ChangedFrames,
@@ -143,20 +141,17 @@ class Submitter:
         """Raises `FarmError`."""
         request, job = planned.request, planned.job
         if planned.blendfile is None:
-            submitted = Submitted(await self.send_job(job))
-        else:
-            wanted = planned.wanted
-            others, note = await self._make_room(planned) if request.scene_output else ([], "")
-            done = await self.submit_files(wanted, may_lack_files=request.missing_ok is None)
-            if note:
-                self.inform(note)
-            if done.changes:
-                self.show_changes(done.changes, job["name"] if job.get("set") else "")
-            data = await self.call(lambda farm: farm.job_now(done.job_id or ""))
-            why = "" if done.is_usual_way else done.why
-            submitted = Submitted(data, done.output or "", why, len(others))
-        await self._warn_of_ignored_fields(job, submitted)
-        return submitted
+            return Submitted(await self.send_job(job))
+        wanted = planned.wanted
+        others, note = await self._make_room(planned) if request.scene_output else ([], "")
+        done = await self.submit_files(wanted, may_lack_files=request.missing_ok is None)
+        if note:
+            self.inform(note)
+        if done.changes:
+            self.show_changes(done.changes, job["name"] if job.get("set") else "")
+        data = await self.call(lambda farm: farm.job_now(done.job_id or ""))
+        why = "" if done.is_usual_way else done.why
+        return Submitted(data, done.output or "", why, len(others))
 
     async def build_job(
         self, request: JobRequest, scene: OpenScene | None, combination: Combination | None = None
@@ -188,7 +183,7 @@ class Submitter:
             job["device"] = {"gpu": answer.scene.gpu} | job.get("device", {})
         is_ignored = answer.scene.whole_shot_first and "whole_shot_first" not in answer.values
         if is_ignored and job_type.name not in (IMAGE_JOB_TYPE, SCRIPT_JOB_TYPE):
-            self.warn(await self.call(partial(_only_in_order, job_type)))
+            self.warn(_only_in_order(job_type))
         check_against_settings(request.overrides, answer.values, scene_output=request.scene_output)
         skips = request.scene_output and not answer.scene.overwrite
         if skips and (note := await drives.run(scene.blendfile, skip_existing, answer.values)):
@@ -275,18 +270,6 @@ class Submitter:
         self.show_problems([one for one in problems if one not in self.shown_problems])
         self.shown_problems.update(problems)
 
-    async def _warn_of_ignored_fields(self, sent: AnyJson, new: Submitted) -> None:
-        """An older manager silently drops the fields that it does not know."""
-        given = [key for key in ("overrides", "owner", "set") if sent.get(key)]
-        given += ["conditions"] if any(sent.get("conditions", {}).values()) else []
-        if given and (advice := await self.call(FarmClient.update_advice)):
-            job = await self.call(lambda farm: farm.call(routes.FETCH_JOB_DETAILS, new.job.id))
-            if ignored := [key for key in given if not getattr(job, key)]:
-                self.warn(
-                    f"The job runs without its {join_names(ignored)}: the farm's manager has an "
-                    f"older version. {advice} To stop the job: flamenco-p2p pause {job.id}"
-                )
-
     # Reaching the farm
 
     async def node(self) -> TargetNode:
@@ -362,7 +345,7 @@ async def _look_up_names(
     if "whole_shot_first" in request.settings.keys() - {one.key for one in job_type.settings}:
         settings = dict(request.settings)
         if settings.pop("whole_shot_first") != str(False):
-            raise Refused(await _only_in_order(job_type, farm), remedy="Leave the option out.")
+            raise Refused(_only_in_order(job_type), remedy="Leave the option out.")
         request = replace(request, settings=settings)
     return replace(request, tag=tag, conditions=conditions), job_type
 
@@ -376,9 +359,8 @@ def _combine(job: AnyJson, job_type: AvailableJobType, combination: Combination)
     return name if OUTPUT_PATH_SETTING in keys else f"{name}_{combination.folder}"
 
 
-async def _only_in_order(job_type: AvailableJobType, farm: FarmClient) -> str:
-    advice = if_new(await farm.update_advice())
-    return f"The job type “{job_type.name}” has no option for the whole shot first.{advice}"
+def _only_in_order(job_type: AvailableJobType) -> str:
+    return f"The job type “{job_type.name}” has no option for the whole shot first."
 
 
 def _lacks_only_files(submission: Submission) -> bool:

@@ -32,7 +32,7 @@ Variables = Annotated[
 GET_VERSION = Route[None, farm_info.FlamencoVersion](
     "GET", "/api/v3/version", "meta.get_version",
     "Get the farm's name and version.",
-    Role.OPEN)
+    Role.OPEN, across_versions=True)
 GET_CONFIGURATION = Route[None, configuration.ManagerConfiguration](
     "GET", "/api/v3/configuration", "settings.get_configuration",
     "Get the job storage folder, and whether setup is needed (it never is).",
@@ -209,11 +209,11 @@ INSTALL_ADDON = Route[None, machines.Said](
 STOP_NODE = Route[None, None](
     "POST", "/api/p2p/v1/node/stop", "membership.stop_node",
     "Stop this node.",
-    Role.MACHINE, only=Only.LOCAL_USER, errors=(403,))
+    Role.MACHINE, only=Only.LOCAL_USER, errors=(403,), across_versions=True)
 QUIT_NODE = Route[None, None](
     "POST", "/api/p2p/v1/node/quit", "membership.quit_node",
     "Stop this node; only for its user's browser on this machine.",
-    Role.MACHINE, errors=(403,))
+    Role.MACHINE, errors=(403,), across_versions=True)
 ALLOW_CONNECTIONS = Route[None, None](
     "POST", "/api/p2p/v1/node/allow-connections", "membership.allow_connections",
     "Open the firewall after the system's question, or show the system's settings, as the "

@@ -13,19 +13,20 @@ from flamenco_p2p.wire.route import Only, Route, Routing
 FETCH_UPDATE = Route[None, software.FarmUpdate](
     "GET", "/api/p2p/v1/update", "features.software.handlers.fetch_update",
     "Get the versions of all machines, their update, and the programs that they copy.",
-    Role.LOOK)
+    Role.LOOK, across_versions=True)
 START_UPDATE = Route[software.UpdateRequest, software.FarmUpdate](
     "POST", "/api/p2p/v1/update", "features.software.handlers.start_update",
     "Update the machines, one after the other, to the version of one of them.",
-    Role.EVERYTHING, Routing.MANAGER_WRITE, errors=(404, 409), body_name="update")
+    Role.EVERYTHING, Routing.MANAGER_WRITE, errors=(404, 409), body_name="update",
+    across_versions=True)
 CANCEL_UPDATE = Route[None, None](
     "DELETE", "/api/p2p/v1/update", "features.software.handlers.cancel_update",
     "Stop the update before the next machine begins it.",
-    Role.EVERYTHING, Routing.MANAGER_WRITE)
+    Role.EVERYTHING, Routing.MANAGER_WRITE, across_versions=True)
 UNDO_UPDATE = Route[None, software.FarmUpdate](
     "POST", "/api/p2p/v1/update/undo", "features.software.handlers.undo_update",
     "Stop the update, and let the machines that it has updated go back to their former version.",
-    Role.EVERYTHING, Routing.MANAGER_WRITE, errors=(409,))
+    Role.EVERYTHING, Routing.MANAGER_WRITE, errors=(409,), across_versions=True)
 FETCH_DOWNLOAD = Route[None, None](
     "POST", "/api/p2p/v1/node/downloads/{system}", "features.software.handlers.fetch_download",
     "Let this node fetch from the Internet what machines of another system need to join.",
@@ -37,25 +38,25 @@ FETCH_BLENDER = Route[None, None](
 DESCRIBE_SOFTWARE = Route[None, software.MachineSoftware](
     "GET", "/api/p2p/v1/peer/software", "features.software.handlers.describe_software",
     "Get this node's version, and how far its update is.",
-    Role.NODE, only=Only.PEERS, errors=(403,))
+    Role.NODE, only=Only.PEERS, errors=(403,), across_versions=True)
 LIST_PORTABLE_PROGRAMS = Route[None, software.PortablePrograms](
     "GET", "/api/p2p/v1/peer/software/portable",
     "features.software.handlers.list_portable_programs",
     "List the Blenders and FFmpegs that can be copied.",
-    Role.NODE, only=Only.PEERS, errors=(403,))
+    Role.NODE, only=Only.PEERS, errors=(403,), across_versions=True)
 UPDATE_NODE = Route[software.UpdateOrder, software.MachineSoftware](
     "POST", "/api/p2p/v1/peer/software/update", "features.software.handlers.update_node",
     "Update this node to the version of another one.",
-    Role.NODE, only=Only.PEERS, errors=(403,), body_name="order")
+    Role.NODE, only=Only.PEERS, errors=(403,), body_name="order", across_versions=True)
 UNDO_NODE_UPDATE = Route[None, software.MachineSoftware](
     "POST", "/api/p2p/v1/peer/software/undo", "features.software.handlers.undo_node_update",
     "Let this node go back to the version that it had before its last update.",
-    Role.NODE, only=Only.PEERS, errors=(403, 409))
+    Role.NODE, only=Only.PEERS, errors=(403, 409), across_versions=True)
 STORE_PROGRAM = Route[None, software.Storing](
     "POST", "/api/p2p/v1/peer/software/listings/{program}",
     "features.software.handlers.store_program",
     "Make the files of a program available for download.",
-    Role.NODE, only=Only.PEERS, errors=(403,))
+    Role.NODE, only=Only.PEERS, errors=(403,), across_versions=True)
 
 FETCH_HOOKS = Route[None, hooks.HookList](
     "GET", "/api/p2p/v1/hooks", "features.hooks.handlers.fetch_hooks",

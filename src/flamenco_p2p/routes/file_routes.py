@@ -217,19 +217,20 @@ UPLOAD_FILE = Route[Binary, None](
 CONNECT_PEER = Route[None, None](
     "GET", "/api/p2p/v1/peer", "peers.connect_peer",
     "Connect as a node, over a WebSocket.",
-    Role.NODE, statuses=(101,), released_as="peer")
+    Role.NODE, statuses=(101,), released_as="peer", across_versions=True)
 PING_PEER = Route[None, None](
     "GET", "/api/p2p/v1/peer/ping", "peers.ping_peer",
     "Find out whether this node can be dialled.",
-    Role.NODE)
+    Role.NODE, across_versions=True)
 RELAY_CONNECTION = Route[None, None](
     "GET", "/api/p2p/v1/peer/relay/{node_id}", "peers.relay_connection",
     "Connect with a node through this one.",
-    Role.NODE, only=Only.PEERS, statuses=(101,), errors=(403,), released_as="relayLine")
+    Role.NODE, only=Only.PEERS, statuses=(101,), errors=(403,), released_as="relayLine",
+    across_versions=True)
 TAKE_CALL = Route[None, None](
     "GET", "/api/p2p/v1/peer/call-back/{call}", "peers.take_call",
     "Call this node back.",
-    Role.NODE, only=Only.PEERS, statuses=(101,), errors=(403,))
+    Role.NODE, only=Only.PEERS, statuses=(101,), errors=(403,), across_versions=True)
 SERVE_SNAPSHOT = Route[None, Binary](
     "GET", "/api/p2p/v1/peer/snapshot", "peers.serve_snapshot",
     "Download a snapshot of the farm's database.",
@@ -262,11 +263,11 @@ EXPECT_SCENE = Route[peers.ExpectedScene, None](
 LIST_AVAILABLE_BLOBS = Route[Binary, Binary](
     "POST", "/api/p2p/v1/peer/blobs/which", "peers.list_available_blobs",
     "List which of these job files are on this node.",
-    Role.NODE, only=Only.PEERS, errors=(403,), released_as="whichBlobs")
+    Role.NODE, only=Only.PEERS, errors=(403,), released_as="whichBlobs", across_versions=True)
 SERVE_SMALL_BLOBS = Route[Binary, Binary](
     "POST", "/api/p2p/v1/peer/blobs/some", "peers.serve_small_blobs",
     "Download several small job files.",
-    Role.NODE, only=Only.PEERS, errors=(403, 503), released_as="someBlobs")
+    Role.NODE, only=Only.PEERS, errors=(403, 503), released_as="someBlobs", across_versions=True)
 ACCEPT_OFFERED_BLOBS = Route[Binary, Binary](
     "POST", "/api/p2p/v1/peer/blobs/offer", "peers.accept_offered_blobs",
     "Download these files of a job that is being submitted, while this request stays open. The "
@@ -277,4 +278,4 @@ SERVE_BLOB = Route[None, Binary](
     "GET", "/api/p2p/v1/peer/blobs/{sha}/{size}", "peers.serve_blob",
     "Download a job file, or a range of it. 503: the node is busy.",
     Role.NODE, only=Only.PEERS, statuses=(200, 206), errors=(403, 404, 416, 503),
-    released_as="peerBlob")
+    released_as="peerBlob", across_versions=True)

@@ -48,11 +48,11 @@ DECLINE_APPLICANT = Route[None, None](
 ASK_TO_JOIN = Route[wire.Application, wire.Invitation | None](
     "POST", "/api/p2p/v1/access/applications", "lock.ask_to_join",
     "Ask to join; for nodes. 202: nobody has admitted it yet.",
-    Role.OPEN, Routing.MANAGER_WRITE, statuses=(200, 202))
+    Role.OPEN, Routing.MANAGER_WRITE, statuses=(200, 202), across_versions=True)
 JOIN_WITH_CODE = Route[wire.Application, wire.Invitation](
     "POST", "/api/p2p/v1/access/applications/with-code", "lock.join_with_code",
     "Join with the proof of a code; for nodes, from any network.",
-    Role.OPEN, Routing.MANAGER_WRITE)
+    Role.OPEN, Routing.MANAGER_WRITE, across_versions=True)
 JOIN_FARM = Route[wire.Joining, wire.JoinedFarm](
     "POST", "/api/p2p/v1/node/join", "lock.join_farm",
     "Let this node join a locked farm with a code; only from this machine.",

@@ -146,7 +146,7 @@ class DoctorFacts(Struct, frozen=True, kw_only=True):
     closed_vpns: tuple[str, ...] = ()
     own_node: OwnNode | None = None
     # The error message of the node that the doctor has asked, if that node has refused to answer
-    # because its farm is locked, or closed on this network.
+    # because its farm is locked, or closed on this network, or because it has another version.
     refusal: str = ""
     other_nodes: tuple[OtherNode, ...] = ()
     other_local_nodes: tuple[str, ...] = ()  # The names of further nodes on this machine.

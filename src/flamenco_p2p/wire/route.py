@@ -97,6 +97,9 @@ class Route[BodyT, AnswerT](Struct, eq=False, dict=True):
     errors: tuple[int, ...] = ()  # the statuses that the reference lists
     other_answers: Mapping[int, Any] = {}  # statuses with a body of another type
     released_as: str = ""  # its id, if that is not the handler's name
+    # Callers of other versions may use it. So its path, body and answer only ever gain optional
+    # fields. All other routes refuse such callers; see `common/handshake`.
+    across_versions: bool = False
     limit_s: float | None = USUAL_LIMIT_S  # how long a client waits; see `Connection.call`
 
     @property

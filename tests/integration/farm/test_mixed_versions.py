@@ -15,10 +15,6 @@ import aiohttp
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.api import app
-from flamenco_p2p.client import connection
-from flamenco_p2p.client.errors import FarmSaid
-from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster import manager_role
 from flamenco_p2p.cluster.replication import consistency_check
 from flamenco_p2p.farm.levels import FIRST_LEVEL
@@ -244,24 +240,6 @@ async def test_an_older_member_rejoins_after_a_restart(
         await until_level(tmp_path, "new", NEWEST + 1)
 
 
-async def test_a_refusal_names_the_member_to_update(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    async with AsyncExitStack() as stack:
-        with monkeypatch.context() as patch:
-            patch.setattr(manager_role.LeaderDuties, "_raise_level", lambda _: asyncio.sleep(0))
-            new = await stack.enter_async_context(node(tmp_path, "new"))
-            await until(new, lambda c: c["manager"])
-            patch.setattr("flamenco_p2p.cluster.membership.newest_level", lambda: 9)
-            await stack.enter_async_context(node(tmp_path, "old", join=new))
-            await until(new, two_vote)
-        wanted = {"name": "a", "type": "echo-sleep-test", "settings": {"message": "a"}}
-        job = await ask(new, "/api/v3/jobs", wanted | {"priority": 50, "submitter_platform": ""})
-        refusal = await ask(new, f"/api/p2p/v1/jobs/{job['id']}/edit", {"note": "x"}, status=409)
-        assert "“old”" in refusal["message"]
-        assert "“new”" not in refusal["message"]
-
-
 async def test_an_outdated_node_reports_it_and_forwards_requests(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -346,28 +324,3 @@ def spoil(path: Path) -> int:
     """Change rows directly, as defective memory might; return how many."""
     with closing(opened(path, "rw")) as db, db:
         return db.execute("UPDATE workers SET address = 'flipped'").rowcount
-
-
-async def test_a_request_that_a_node_does_not_know_names_the_machine_to_update(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    async def refusal(running: RunningNode) -> str:
-        async with FarmClient(running.url) as farm:
-            with pytest.raises(FarmSaid) as raised:
-                await farm.known_ids(["a"])
-        assert raised.value.answered == 404
-        return str(raised.value)
-
-    known = [one for one in app.ROUTES if one.path != "/api/p2p/v1/imports/known"]
-    async with AsyncExitStack() as stack:
-        with monkeypatch.context() as older:
-            older.setattr(app, "ROUTES", known)
-            anna = await stack.enter_async_context(node(tmp_path, "anna", solo=True))
-            carl = await stack.enter_async_context(node(tmp_path, "carl", join=anna))
-        bert = await stack.enter_async_context(node(tmp_path, "bert", join=anna))
-        assert await bert.cluster.wait_for_manager(WITHIN_S)
-        assert "Update flamenco-p2p on “anna”" in await refusal(bert)
-        monkeypatch.setattr(connection, "__version__", "90.0.0")
-        said = await refusal(carl)
-        assert "“carl”" in said
-        assert "“bert”" not in said

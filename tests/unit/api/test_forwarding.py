@@ -10,9 +10,11 @@ import pytest
 import pytest_asyncio
 from aiohttp import web
 
+from flamenco_p2p import __version__
 from flamenco_p2p.api import forwarding
 from flamenco_p2p.api.request_context import FORWARDED, FORWARDED_FOR, requested_wait_s
-from flamenco_p2p.common.errors import Conflict, NotManager, TemporarilyUnavailable
+from flamenco_p2p.common.errors import Conflict, NotManager, OtherVersion, TemporarilyUnavailable
+from flamenco_p2p.common.handshake import CallerKind, read_caller
 from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.wire.route import Route, Routing
 from tests.support.leftovers import leaving_nothing_behind
@@ -178,6 +180,21 @@ async def test_errors_of_the_manager_are_relayed_unchanged(
     anna.handler = refuse
     status, _, body = await (await request_for(web_client, bert, "taskUpdate"))()
     assert (status, body) == (409, {"code": 409, "message": "It is not yours."})
+
+
+async def test_a_manager_that_has_been_updated_is_passed_over(
+    three: list[Node], web_client: aiohttp.ClientSession, election: Election
+) -> None:
+    anna, bert, carl = three
+
+    async def refuse(_: web.Request) -> web.StreamResponse:
+        election.elect(carl)
+        raise OtherVersion("It is newer.")
+
+    anna.handler = refuse
+    status, _, body = await (await request_for(web_client, bert, "taskUpdate"))()
+    assert (status, body) == (200, {"by": "carl"})
+    assert read_caller(anna.requests[0].headers) == (CallerKind.NODE, __version__)
 
 
 @pytest.mark.parametrize("size", [1 << 20, (256 << 10) + 1])

@@ -8,10 +8,12 @@ import msgspec
 import pytest
 from aiohttp import web
 
-from flamenco_p2p import routes
+from flamenco_p2p import __version__, routes
 from flamenco_p2p.client.answers import FarmVersion, Job
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.common.errors import OtherVersion
+from flamenco_p2p.common.handshake import VERSION_HEADER
 from tests.unit.loopback import served
 
 
@@ -23,6 +25,7 @@ class Server:
     answers: dict[tuple[str, str], tuple[int, bytes]] = field(default_factory=dict)
     requests: list[tuple[str, str, bytes]] = field(default_factory=list)
     headers: dict[str, str] = field(default_factory=dict)
+    states_version: bool = True
 
     async def handle(self, request: web.Request) -> web.StreamResponse:
         body = await request.read()
@@ -30,7 +33,8 @@ class Server:
         self.headers = dict(request.headers)
         missing = (404, b'{"code": 404, "message": "There is no such thing."}')
         status, answer = self.answers.get((request.method, request.path), missing)
-        return web.Response(status=status, body=answer or None)
+        headers = {VERSION_HEADER: __version__} if self.states_version else None
+        return web.Response(status=status, body=answer or None, headers=headers)
 
 
 @pytest.fixture
@@ -60,6 +64,30 @@ async def test_a_job_is_submitted_unchanged_with_its_idempotency_key(
     assert server.requests == [("POST", "/api/v3/jobs", b'{"name": "shot"}')]
     assert server.headers["Idempotency-Key"] == "key-1"
     assert server.headers["Content-Type"] == "application/json"
+
+
+async def test_a_node_that_checks_no_versions_is_refused_by_the_client(
+    server: Server, farm: FarmClient
+) -> None:
+    server.states_version = False
+    server.answers["GET", "/api/v3/version"] = (200, b'{"git": "flamenco-p2p-0.5.0"}')
+    server.answers["POST", routes.STOP_NODE.path] = (204, b"")
+    with pytest.raises(OtherVersion, match=r"0\.5\.0, which is older than this command"):
+        await farm.call(routes.GET_FARM_STATUS)
+    with pytest.raises(OtherVersion):
+        await anext(farm.events(["/jobs"]))
+    await farm.call(routes.STOP_NODE)
+
+
+async def test_flamencos_manager_is_asked_for_its_version_once_and_then_used(
+    server: Server, farm: FarmClient
+) -> None:
+    server.states_version = False
+    server.answers["GET", "/api/v3/version"] = (200, b'{"version": "3.9", "git": "a1b2c3d4"}')
+    server.answers["GET", "/api/v3/status"] = (200, b'{"status": "idle"}')
+    for _ in range(2):
+        assert (await farm.call(routes.GET_FARM_STATUS)).status == "idle"
+    assert [path for _, path, _ in server.requests].count("/api/v3/version") == 1
 
 
 async def test_a_missing_log_is_none(server: Server, farm: FarmClient) -> None:
@@ -132,6 +160,6 @@ async def test_a_changed_result_is_known_if_one_of_two_answers_is_the_managers(
         return web.json_response({"outputs": [answers.pop(-1 if is_own_first else 0)]})
 
     app = web.Application()
-    app.router.add_get("/{tail:.*}", handle)
+    app.router.add_get(routes.FETCH_JOB_OUTPUTS.path, handle)
     async with served(app) as url, FarmClient(url) as client:
         assert [one.get("changed") async for one in client.job_outputs("job")] == [True]

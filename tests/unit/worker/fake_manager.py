@@ -8,6 +8,7 @@ from typing import Any, Final
 import msgspec
 from aiohttp import web
 
+from flamenco_p2p.api.middleware import add_version_header
 from tests.unit.loopback import served
 
 WORKER: Final = "0193-worker"
@@ -108,6 +109,7 @@ async def serve_fake_manager() -> AsyncIterator[FakeManager]:
     """Serve a fake manager on a free port of the loopback interface."""
     farm = FakeManager()
     app = web.Application(client_max_size=32 * 1024 * 1024)
+    app.on_response_prepare.append(add_version_header)
     app.router.add_route("*", "/{tail:.*}", farm.handle)
     async with served(app, handler_cancellation=True) as farm.url:
         yield farm

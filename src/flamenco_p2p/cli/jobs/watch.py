@@ -27,7 +27,7 @@ from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.job_views import Topic
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.library.members import NO_NODE_NOTICE, Event, Members, follow_job
+from flamenco_p2p.library.members import Event, Members, follow_job, outage_notice
 from flamenco_p2p.library.results import wait_for_results
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.library.views import job_details, view_of
@@ -135,8 +135,8 @@ class _Watcher:
                 self.job.status = self.job.state = "deleted"
             else:
                 self._display.notice(str(error))
-        except FarmError:
-            self._display.notice(NO_NODE_NOTICE)
+        except FarmError as error:
+            self._display.notice(outage_notice(error))
         self._display.show(self.job, clock.steady_s() - self._started_s)
         return self.job.is_finished
 

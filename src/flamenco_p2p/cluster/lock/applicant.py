@@ -27,7 +27,6 @@ from flamenco_p2p.rules import lock as rules
 from flamenco_p2p.wire.cluster.peer_protocol import NODE_HEADER, Address
 from flamenco_p2p.wire.farm_info import Error
 from flamenco_p2p.wire.lock import LOCKED_HEADER, Application, Invitation
-from flamenco_p2p.wire.older_nodes import merges_all_rows
 
 log = logging.getLogger(__name__)
 
@@ -212,14 +211,6 @@ class Applicant:
                 await self._accept(answer.invitation, at)
                 return answer.invitation.name
             if answer.status == HTTPStatus.GONE:
-                if merges_all_rows(answer.message) and self._lock.stored.admissions:
-                    raise Conflict(
-                        "The farm's manager runs version 0.2.0, so all that was deleted or "
-                        "unlocked on this machine since its removal would be so in the farm.",
-                        remedy="Update the farm's machines first, under “Machines” or with "
-                        "`flamenco-p2p update` there.",
-                        is_for_other_machine=True,
-                    )
                 await self._renew_key()
                 raise TemporarilyUnavailable(
                     "This machine was removed from the farm, so it restarts with a new key.",

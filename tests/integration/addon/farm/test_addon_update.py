@@ -45,14 +45,6 @@ def test_only_a_newer_addon_is_offered(
     assert (addon_update.find_newer_addon(client) is not None) == is_offered
 
 
-@pytest.mark.parametrize(("version", "is_told"), [("0.3.0", True), ("0.4.0", False)])
-def test_an_addon_without_the_button_is_told_where_the_new_one_is(
-    client: FarmClient, version: str, is_told: bool
-) -> None:
-    client.software = f"flamenco-p2p add-on/{version} Blender/5.2.0"
-    assert (f"{client.node.url}/get" in client.cluster()["unplugging"]["text"]) == is_told
-
-
 def test_the_old_addon_stays_if_the_new_one_cannot_take_its_place(
     client: FarmClient, installed: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -1,4 +1,4 @@
-"""Answers of older and newer nodes, and of Flamenco's manager, are read as records."""
+"""Answers with other fields than a node's, as from Flamenco's manager, are read as records."""
 
 import pytest
 from msgspec import UNSET, DecodeError, json
@@ -8,7 +8,7 @@ from flamenco_p2p.routes import ROUTES
 from flamenco_p2p.wire.farm_info import FarmStatusReport
 from flamenco_p2p.wire.files.transferred_files import JobFiles
 from flamenco_p2p.wire.jobs import Job, JobsQueryResult
-from flamenco_p2p.wire.older_nodes import parse_answer
+from flamenco_p2p.wire.lenient_answers import parse_answer
 from flamenco_p2p.wire.tasks import JobCells
 
 

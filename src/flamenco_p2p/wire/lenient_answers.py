@@ -1,27 +1,18 @@
-"""Read the answers of other versions, and recognise what an older node does not know yet."""
+"""Read answers that differ from this program's records, as those of Flamenco's manager do."""
 
-from collections.abc import Mapping
 from contextlib import suppress
 from enum import StrEnum
 from functools import cache
 from types import NoneType, UnionType
-from typing import Annotated, Any, Final, Literal, Union, cast, get_args, get_origin
+from typing import Annotated, Any, Literal, Union, cast, get_args, get_origin
 
 import msgspec
-
-from flamenco_p2p.common.text import join_names
-
-# Released nodes send no code for this, so their words have to do.
-_NO_ROUTE: Final = (b'"There is nothing at this address."', b'"This address does not ')
-_NO_NAME: Final = b'"There is no setting '
-_REMOVED: Final = "This machine was removed from the farm."
-_UPDATE: Final = "Update flamenco-p2p on"
 
 _fields = cache(msgspec.structs.fields)
 
 
 def parse_answer[T](body: bytes | msgspec.Raw, wanted: type[T]) -> T:
-    """Return JSON from a node of any version, or from Flamenco's manager, as a record.
+    """Return JSON from a node, or from Flamenco's manager, as a record.
 
     Unknown fields are ignored. A missing or null field gets its default, or else an empty value:
     "", 0, an empty list, a record of such values. An unknown value of an enum equals its text and
@@ -42,7 +33,7 @@ def parse_answer[T](body: bytes | msgspec.Raw, wanted: type[T]) -> T:
 
 def _convert(value: Any, wanted: Any) -> Any:
     origin, inner = get_origin(wanted), get_args(wanted)
-    if origin is Annotated:  # another version may have other bounds
+    if origin is Annotated:  # the bounds apply to requests
         return _convert(value, inner[0])
     if wanted is msgspec.Raw:
         return msgspec.Raw(b"{}" if value is None else msgspec.json.encode(value))
@@ -78,41 +69,3 @@ def _instance(value: Any, wanted: Any) -> Any:
     if value is None and wanted in (str, bytes, int, float, bool, list, dict):
         return wanted()
     return msgspec.convert(value, wanted)
-
-
-def lacks_route(status: int, body: bytes) -> bool:
-    """Return whether the node that answers does not know the request at all."""
-    return status in (404, 405) and any(words in body for words in _NO_ROUTE)
-
-
-def may_need_update(status: int, body: bytes) -> bool:
-    """Return whether a newer node might accept the request, and the answer does not say so."""
-    lacks_name = status == 400 and _NO_NAME in body and _UPDATE.encode() not in body
-    return lacks_name or lacks_route(status, body)
-
-
-def merges_all_rows(refusal: str) -> bool:
-    """Return whether a manager with this refusal would still merge a removed machine's changes."""
-    return refusal == _REMOVED
-
-
-def update_advice(versions: Mapping[str, str]) -> str:
-    """Return the remedy for older machines, given their versions by name; "" for none."""
-    names = [f"“{name}” ({version or 'unknown version'})" for name, version in versions.items()]
-    return f"{_UPDATE} {join_names(names)}, and restart it there." if names else ""
-
-
-def if_new(advice: str) -> str:
-    """Return `update_advice` for an unknown name, which may as well be mistyped."""
-    return advice and f" A newer version may have it. {advice}"
-
-
-def with_advice(status: int, body: bytes, advice: str) -> bytes:
-    """Return an answer that `may_need_update`, with `update_advice`."""
-    if not advice:
-        return body
-    if lacks_route(status, body):
-        message = f"This needs a newer version. {advice}"
-    else:
-        message = msgspec.json.decode(body)["message"] + if_new(advice)
-    return msgspec.json.encode({"code": status, "message": message})
