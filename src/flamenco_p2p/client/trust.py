@@ -1,6 +1,5 @@
 """The system's certificates. Reading them takes a tenth of a second, so it waits for a use."""
 
-import asyncio
 import ssl
 from functools import cache
 from typing import Any
@@ -13,9 +12,3 @@ class SystemTrust(ssl.SSLContext):
 
     def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
         return _system_trust().wrap_bio(*arguments, **options)
-
-
-async def trust_for(*addresses: str) -> ssl.SSLContext | bool:
-    """Return aiohttp's argument `ssl` for requests to these addresses."""
-    is_encrypted = any(one.lower().startswith("https:") for one in addresses)
-    return await asyncio.to_thread(_system_trust) if is_encrypted else True

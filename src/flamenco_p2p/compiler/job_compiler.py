@@ -17,6 +17,7 @@ import psutil
 from msgspec import structs
 
 from flamenco_p2p.common.errors import Outdated, Refused, Unknown
+from flamenco_p2p.common.frames.output_files import VIDEO_FORMATS
 from flamenco_p2p.compiler import messages
 from flamenco_p2p.compiler.messages import FRAME_HEADER, Compiled, Failed, JobType, Limits
 
@@ -24,7 +25,6 @@ log = logging.getLogger(__name__)
 
 _MAX_CHILDREN: Final = 2
 _MAX_TASKS_FOR_REUSE: Final = 10_000
-_VIDEO_FORMATS: Final = ("FFMPEG", "AVI_RAW", "AVI_JPEG")
 _answers: Final = msgspec.msgpack.Decoder[messages.Answer](messages.Answer)
 _LISTING_S: Final = 60.0
 _MAX_WAITS: Final = 10  # times the CPU time that a script may use
@@ -203,7 +203,7 @@ class JobCompiler:
 
 def _remedy_for(problem: str) -> str:
     """Return a remedy for scenes that save a video, which some scripts refuse."""
-    if not any(name in problem for name in _VIDEO_FORMATS):
+    if not any(name in problem for name in VIDEO_FORMATS):
         return ""
     return (
         "The scene is set to save a video. Choose an image format such as PNG: with `--set "

@@ -19,14 +19,12 @@ from msgspec.structs import replace
 from flamenco_p2p import clock
 from flamenco_p2p.presence import display_servers
 from flamenco_p2p.presence.display_servers import DisplayError, WaylandIdle, XServer
-from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
+from flamenco_p2p.rules.workers.machine_use import SCREEN_KEPT_ON, Presence, UnknownUse
 from flamenco_p2p.system.tools import user_id
 
 if TYPE_CHECKING:
     from dbus_fast import Message
     from dbus_fast.aio import MessageBus
-
-SCREEN_KEPT_ON: Final = "a program that keeps the screen on"
 
 _ANSWER_S: Final = 2.0
 _LOGINS_S: Final = 5.0

@@ -7,10 +7,8 @@ from collections.abc import Collection
 from typing import Final
 
 from flamenco_p2p import clock
-from flamenco_p2p.rules.workers.machine_use import Presence
+from flamenco_p2p.rules.workers.machine_use import SCREEN_KEPT_ON, Presence
 from flamenco_p2p.system.tools import answer_of
-
-SCREEN_KEPT_ON: Final = "a program that keeps the screen on"
 
 _GRAPHICS: Final = "/System/Library/Frameworks/ApplicationServices.framework/ApplicationServices"
 _THIS_LOGIN, _ALL_DEVICES = 0, 1  # the former includes input from other machines

@@ -17,7 +17,7 @@ from Xlib.ext import xtest
 
 from flamenco_p2p.presence import display_servers, linux
 from flamenco_p2p.presence.sensor import PresenceSensor
-from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
+from flamenco_p2p.rules.workers.machine_use import SCREEN_KEPT_ON, Presence, UnknownUse
 from tests.integration.farm.desktops import (
     Service,
     WaylandServer,
@@ -207,7 +207,7 @@ async def test_a_program_that_keeps_the_screen_on_needs_the_machine(
 ) -> None:
     film = ("idle:sleep", "VLC", "Playing", "block", 1000, 1)
     own = ("idle", "flamenco-p2p", "Rendering", "block", 1000, 1)
-    for inhibitors, occupied_by in (((own, film), linux.SCREEN_KEPT_ON), ((own,), "")):
+    for inhibitors, occupied_by in (((own, film), SCREEN_KEPT_ON), ((own,), "")):
         async with on_bus(bus, "org.freedesktop.login1", logind(inhibitors=inhibitors)):
             assert (await sensor.look(())).occupied_by == occupied_by
 
@@ -227,7 +227,7 @@ async def test_gnome_tells_its_idle_time_until_it_ends(bus: str, sensor: Presenc
     ):
         assert await sensor.look(()) == Presence(idle_s=90.5)
         gnome.answers[manager, "InhibitedActions"] = ("u", 12)
-        assert (await sensor.look(())).occupied_by == linux.SCREEN_KEPT_ON
+        assert (await sensor.look(())).occupied_by == SCREEN_KEPT_ON
     assert await sensor.look(()) == Presence(idle_s=math.inf)
 
 

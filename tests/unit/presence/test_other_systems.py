@@ -5,7 +5,7 @@ import pytest
 from flamenco_p2p.presence import macos, windows
 from flamenco_p2p.presence.sensor import PresenceSensor
 from flamenco_p2p.presence.windows import WindowsPresence, WindowsState
-from flamenco_p2p.rules.workers.machine_use import Presence, UnknownUse
+from flamenco_p2p.rules.workers.machine_use import SCREEN_KEPT_ON, Presence, UnknownUse
 
 AT_WORK = WindowsState(
     tick=600_000, last_input_tick=597_500, notifications=5, session=1, console=1, is_remote=False
@@ -56,7 +56,7 @@ FILM = (
     ("output", "own_pids", "occupied_by"),
     [
         (ASSERTIONS.format(kept_on=0, film=""), (), ""),
-        (ASSERTIONS.format(kept_on=1, film=FILM), (), macos.SCREEN_KEPT_ON),
+        (ASSERTIONS.format(kept_on=1, film=FILM), (), SCREEN_KEPT_ON),
         (ASSERTIONS.format(kept_on=1, film=FILM), (812,), ""),
         ("", (), ""),
     ],

@@ -141,10 +141,6 @@ class AddressBook:
         """Return a node's addresses, beginning with the one that is most likely to work."""
         return tuple(Address(one.host, one.port) for one in self._entry(node).addresses)
 
-    def reached_hosts(self, node: NodeId) -> list[str]:
-        """Return the IP addresses at which a node has answered."""
-        return [one.host for one in self._entry(node).addresses if one.worked_ms]
-
     def cards(self, node: NodeId) -> tuple[NetworkCard, ...]:
         return self._entry(node).cards
 

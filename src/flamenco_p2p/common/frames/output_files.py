@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 DEFAULT_FRAME_DIGITS: Final = 4  # Blender appends this many digits to a name without "#".
 _LAST_HASHES: Final = re.compile(r"(#+)(?=[^#/\\]*$)")  # A "#" in a folder's name is literal.
 
-_VIDEO_FORMATS: Final = ("FFMPEG", "AVI_RAW", "AVI_JPEG")
+VIDEO_FORMATS: Final = ("FFMPEG", "AVI_RAW", "AVI_JPEG")
 _VIDEO: Final = re.compile(r"\.(avi|dv|dvd|flv|mkv|mov|mp4|mpe?g|ogg|ogv|vob|webm)$", re.IGNORECASE)
 
 
@@ -71,7 +71,7 @@ def saves_only_passes(output_rules: str) -> bool:
 
 def renders_video(settings: Mapping[str, Any]) -> bool:
     """Return whether a job's scene saves a video instead of pictures."""
-    return settings.get("format") in _VIDEO_FORMATS
+    return settings.get("format") in VIDEO_FORMATS
 
 
 def format_of_frames(settings: Mapping[str, Any]) -> str:

@@ -187,8 +187,6 @@ class Request(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Ledger(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Version 0.2.0 ignores `hours` and `results`, and drops them when it writes."""
-
     requests: tuple[Request, ...] = ()  # the last ones, newest first
     failures: int = 0  # how many in a row have brought no work
     refusals: int = 0  # how many calls in a row have certainly started no machine
@@ -313,6 +311,10 @@ def outcome_of(request: Request) -> str:
     return f"{joined}, but none finished a task."
 
 
+def _last_outcome(ledger: Ledger) -> str:
+    return next((f" {outcome_of(one)}" for one in ledger.requests if not one.is_open), "")
+
+
 def stop_of(ledger: Ledger, spent_until: datetime | None) -> str:
     """Return why requests are stopped, or "". `spent_until`: if the day's hours are used up."""
     if ledger.results.wasted >= MAX_WASTED:
@@ -322,7 +324,7 @@ def stop_of(ledger: Ledger, spent_until: datetime | None) -> str:
             "tasks smaller. Then press “Resume requests” or run: flamenco-p2p provider resume"
         )
     if ledger.is_stopped:
-        outcome = next((f" {outcome_of(one)}" for one in ledger.requests if not one.is_open), "")
+        outcome = _last_outcome(ledger)
         return (
             f"{MAX_FAILURES} requests in a row have brought no work.{outcome} Look for machines "
             "that still run at the provider, then press “Resume requests” or run: flamenco-p2p "
@@ -339,7 +341,7 @@ def stop_of(ledger: Ledger, spent_until: datetime | None) -> str:
 
 def trouble_of(ledger: Ledger, *, is_needed: bool) -> str:
     """Return what a person should know about the last requests, or "". `is_needed`: tasks wait."""
-    outcome = next((f" {outcome_of(one)}" for one in ledger.requests if not one.is_open), "")
+    outcome = _last_outcome(ledger)
     if (request := ledger.open) is not None and request.trouble and not request.has_worked:
         return (
             f"The request for machines has failed. {request.trouble} Some may start anyway, so "

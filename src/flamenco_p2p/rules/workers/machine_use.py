@@ -16,6 +16,8 @@ from flamenco_p2p.farm.workers import Takes, UseSetting
 JUST_STARTED_S: Final = 120.0
 """A person who starts the node by hand wants it to render, so input is ignored for this long."""
 
+SCREEN_KEPT_ON: Final = "a program that keeps the screen on"
+
 _IN_SESSION: Final = "Start flamenco-p2p on the desktop of the person who works here"
 
 
