@@ -20,7 +20,7 @@ SQL_TEXT = "text in SQL; give the fact a column"
 SAFE = {
     "derives a task's role from its name": ("rules/jobs/task_roles.py",),
     "reads what released versions have stored or sent": (
-        "store/released", "rules/released_sentences.py",
+        "rules/released_sentences.py",
         "common/jobs/plain_views.py: _IN_0_1_0",  # the add-on can import none of the others
     ),
     "reads the lines of a child process": (

@@ -80,7 +80,7 @@ async def sign_on(request: web.Request, farm: Farm, worker: WorkerId) -> wire.Wo
         blenders=details.installed,
         node=details.node_id,
         can_fetch=details.can_fetch,
-        is_temporary=details.is_temporary,
+        is_temporary=bool(details.is_temporary),
     )
     while True:
         try:

@@ -2,7 +2,7 @@
 
 from enum import StrEnum
 
-from flamenco_p2p.common.notices import causes
+from flamenco_p2p.common.notices import Notice, causes
 
 
 class Cause(StrEnum):
@@ -18,3 +18,12 @@ class Cause(StrEnum):
     CANCELED = "canceled"
     MARKED_FAILED = "marked-failed"
     RESUMED = "resumed"  # or requeued, or frames were added
+
+
+def worded(activity: str, why: Notice | Cause | None) -> str:
+    """Return a decision's activity or, if that is empty, the wording of its notice or cause."""
+    if activity:
+        return activity
+    if isinstance(why, Notice):
+        return str(why)
+    return str(Notice(why)) if why in (Cause.TEST_FRAMES, Cause.TEST_REPEATED) else ""

@@ -4,15 +4,15 @@ Every id, time and choice in a decision is fixed, so that all nodes that apply i
 Its time is the hybrid clock stamp of its envelope.
 
 No decision is an increment: epochs and statuses are absolute values, so that a decision can be
-applied twice, or its rows merged with another branch of history, with the same result. Fields may
-be added with a default; they are never renamed, retyped or reused.
+applied twice, or its rows merged with another branch of history, with the same result. A log may
+outlast an update, so a renamed or retyped field needs a conversion in `store/migrations`.
 """
 
 from functools import reduce
 from operator import or_
 from typing import TYPE_CHECKING, Final, Protocol
 
-from msgspec import UNSET, Struct, UnsetType
+from msgspec import Struct
 
 from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm.ids import FarmId, NodeId, RequestId, TagId, WorkerId
@@ -83,20 +83,20 @@ class SignOnWorker(Decision, frozen=True, kw_only=True):
     blenders: tuple[InstalledBlender, ...] = ()
     node: NodeId | None = None
     can_fetch: bool = False
-    is_temporary: bool | UnsetType = UNSET
+    is_temporary: bool = False
 
 
 class SetWorkerStatus(Decision, frozen=True, kw_only=True):
     """Set a worker's status; unless it is awake, its tasks are requeued.
 
-    `heard_ms`: when a silent worker's attempts have ended; from `EARLIER_END` on.
+    `heard_ms`: when a silent worker's attempts have ended.
     """
 
     worker: WorkerId
     status: WorkerStatus
     activity: str = ""
-    heard_ms: int | UnsetType = UNSET
-    notice: Notice | UnsetType = UNSET
+    heard_ms: int = 0
+    notice: Notice | None = None
 
 
 class SignOffWorker(Decision, frozen=True, kw_only=True):
@@ -187,7 +187,7 @@ class RaiseLevel(Decision, frozen=True, kw_only=True):
 
 
 class SaveHookProgress(Decision, frozen=True, kw_only=True, omit_defaults=True):
-    """Store a hook's progress, as JSON text, without an event. From `FAIR_FAILURES` on.
+    """Store a hook's progress, as JSON text, without an event.
 
     `previous`: the SHA-256 of the text that it replaces, or the decision is refused; empty: any.
     `note`: a line for the journal about `job`.
@@ -201,7 +201,7 @@ class SaveHookProgress(Decision, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class ChangeAccess(Decision, frozen=True, kw_only=True, omit_defaults=True):
-    """Change who may use the farm; see `rules/lock`. From `LOCKING` on.
+    """Change who may use the farm; see `rules/lock`.
 
     `deed`, `name`, `detail`: the entry for the journal, if there is one. `deleted`: names of rows.
     """

@@ -1,8 +1,7 @@
 """All decisions about jobs, their tasks and results, and the base class of all decisions.
 
-The rules for them are in `farm/decisions`. "From … on" names the level that a decision needs
-(`farm/levels`). A `notice` says why an attempt ends or a job fails. `store/released` converts it
-and a `cause` for older levels, and words the `activity` if that only repeats their code.
+The rules for them are in `farm/decisions`. A `notice` says why an attempt ends or a job fails. If
+the `activity` is empty, the wording of the notice or of the `cause` takes its place.
 """
 
 from typing import NamedTuple
@@ -57,7 +56,7 @@ class KeptTask(NamedTuple):
 class KeepFrames(Decision, frozen=True, kw_only=True):
     """Complete tasks with an earlier version's files, between `AddTasks` and `CompleteJob`.
 
-    `node` has their results. From `KEPT_FRAMES` on.
+    `node` has their results.
     """
 
     job: JobId
@@ -104,18 +103,18 @@ class SetDesiredState(Decision, frozen=True, kw_only=True, omit_defaults=True, t
     desired: DesiredState
     activity: str
     by_itself: bool = False
-    cause: Cause | UnsetType = UNSET
+    cause: Cause = Cause.OTHER
 
 
 class NoteSetRequest(Decision, frozen=True, kw_only=True):
-    """Store a request to a set, for jobs that turn up later. From `LATEST_REQUESTS` on."""
+    """Store a request to a set, for jobs that turn up later."""
 
     set: str
     status: JobStatus
 
 
 class FollowRequests(Decision, frozen=True, kw_only=True):
-    """Let a merged job, and its set, follow people's latest request. From `LATEST_REQUESTS` on."""
+    """Let a merged job, and its set, follow people's latest request."""
 
     job: JobId
 
@@ -129,7 +128,7 @@ class SetPriority(Decision, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class EditJob(Decision, frozen=True, kw_only=True):
-    """Set registers of a job. From `TYPED_FIELDS` on, and from the level of each register."""
+    """Set registers of a job."""
 
     job: JobId
     edit: JobEdit
@@ -143,21 +142,21 @@ class SetJobTag(Decision, frozen=True, kw_only=True):
 
 
 class SetOverrides(Decision, frozen=True, kw_only=True):
-    """Replace the overrides for what is left of a job. From `OVERRIDES` on."""
+    """Replace the overrides for what is left of a job."""
 
     job: JobId
     overrides: Overrides
 
 
 class AddDeviceNeed(Decision, frozen=True, kw_only=True):
-    """Add to what a job needs of devices, or allow processors. From `DEVICE_NEEDS` on."""
+    """Add to what a job needs of devices, or allow processors."""
 
     job: JobId
     device: DeviceNeed
 
 
 class ChooseBlender(Decision, frozen=True, kw_only=True, omit_defaults=True):
-    """Let all frames of a job come from one series of Blender. From `FAIR_FAILURES` on.
+    """Let all frames of a job come from one series of Blender.
 
     `why_again`: why all of its tasks begin anew, in the choice's epoch; "": they go on.
     """
@@ -168,20 +167,20 @@ class ChooseBlender(Decision, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class DismissFailure(Decision, frozen=True, kw_only=True):
-    """Dismiss a job's failure, until it fails again. From `FAIR_FAILURES` on."""
+    """Dismiss a job's failure, until it fails again."""
 
     job: JobId
 
 
 class SetConditions(Decision, frozen=True, kw_only=True):
-    """Change what a job waits for, or its limits. From `CONDITIONS` on."""
+    """Change what a job waits for, or its limits."""
 
     job: JobId
     change: ConditionsChange
 
 
 class SetOutlook(Decision, frozen=True, kw_only=True):
-    """Store whether a job meets its deadline. `news`: for a notification. From `DEADLINES` on."""
+    """Store whether a job meets its deadline. `news`: for a notification."""
 
     job: JobId
     outlook: DeadlineOutlook
@@ -189,7 +188,7 @@ class SetOutlook(Decision, frozen=True, kw_only=True):
 
 
 class RestartFrames(Decision, frozen=True, kw_only=True):
-    """Replace a job's overrides, and requeue its waiting and finished frames. From `DEADLINES` on.
+    """Replace a job's overrides, and requeue its waiting and finished frames.
 
     It is one decision, so that no crash leaves frames with different samples.
     """
@@ -206,8 +205,8 @@ class FailJob(Decision, frozen=True, kw_only=True):
     job: JobId
     epoch: int
     activity: str
-    cause: Cause | UnsetType = UNSET
-    notice: Notice | UnsetType = UNSET
+    cause: Cause = Cause.OTHER
+    notice: Notice | None = None
 
 
 class RequeueJob(Decision, frozen=True, kw_only=True):
@@ -222,7 +221,7 @@ class RequeueTasks(Decision, frozen=True, kw_only=True, omit_defaults=True):
     """Requeue these tasks, in `epoch`, and the finished ones that depend on them.
 
     `confirms`: they are waiting already; this overrides their state in another part of the farm.
-    `by_itself`: no person has asked for it; from `LATEST_REQUESTS` on.
+    `by_itself`: no person has asked for it.
     """
 
     job: JobId
@@ -230,7 +229,7 @@ class RequeueTasks(Decision, frozen=True, kw_only=True, omit_defaults=True):
     epoch: int
     activity: str
     confirms: bool = False
-    cause: Cause | UnsetType = UNSET
+    cause: Cause = Cause.OTHER
     by_itself: bool = False
 
 
@@ -246,7 +245,7 @@ class ExtendJob(Decision, frozen=True, kw_only=True, omit_defaults=True):
     again: tuple[int, ...]
     epoch: int
     activity: str
-    cause: Cause | UnsetType = UNSET
+    cause: Cause = Cause.OTHER
     by_itself: bool = False
 
 
@@ -271,9 +270,8 @@ class CancelTasks(Decision, frozen=True, kw_only=True):
 class AssignTask(Decision, frozen=True, kw_only=True, omit_defaults=True):
     """`at_once`: how many tasks the worker may have with this one.
 
-    `again`: it may have failed the task before; from `FAIR_FAILURES` on. `started_ms`: if the
-    attempt runs already; from `EARLIER_START` on. `resumes`: the worker has lost this attempt, but
-    is still at it; from `RESUMED_ATTEMPTS` on.
+    `again`: it may have failed the task before. `started_ms`: if the attempt runs already.
+    `resumes`: the worker has lost this attempt, but is still at it.
     """
 
     job: JobId
@@ -287,10 +285,7 @@ class AssignTask(Decision, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class CompleteTask(Decision, frozen=True, kw_only=True):
-    """Complete a worker's task. `attempt`: None means the worker's last attempt at this task.
-
-    `completion` is only stored from the level `FAIR_FAILURES` on.
-    """
+    """Complete a worker's task. `attempt`: None means the worker's last attempt at this task."""
 
     job: JobId
     task: int
@@ -306,7 +301,6 @@ class CompleteWithResults(Decision, frozen=True, kw_only=True):
 
     These were not assigned, and each one is there once. They are left out if they have ended or
     were requeued meanwhile. With `reserved_epoch`, the same goes for the first task.
-    From `BATCHES` on.
     """
 
     job: JobId
@@ -340,8 +334,8 @@ class FailTask(Decision, frozen=True, kw_only=True):
     fail_job: str
     activity: str
     timed_out: bool = False
-    cause: Cause | UnsetType = UNSET
-    notice: Notice | UnsetType = UNSET
+    cause: Cause = Cause.OTHER
+    notice: Notice | None = None
 
 
 class UseSecondAttempt(Decision, frozen=True, kw_only=True):
@@ -350,7 +344,7 @@ class UseSecondAttempt(Decision, frozen=True, kw_only=True):
     If the first worker still has the task, it loses it; if it has completed it, the task begins
     `epoch`, and tasks that used its result run again. `why`: what was wrong with the first attempt.
     `blocked`: a worker that gets no more tasks of this type in the job.
-    From `SECOND_ATTEMPTS` on. `heard_ms`: when the first worker fell silent; from `EARLIER_END` on.
+    `heard_ms`: when the first worker fell silent.
     """
 
     job: JobId
@@ -364,12 +358,12 @@ class UseSecondAttempt(Decision, frozen=True, kw_only=True):
     activity: str
     blocked: WorkerId | None = None
     completion: Completion | UnsetType = UNSET
-    heard_ms: int | UnsetType = UNSET
-    notice: Notice | UnsetType = UNSET
+    heard_ms: int = 0
+    notice: Notice | None = None
 
 
 class JudgeFrames(Decision, frozen=True, kw_only=True):
-    """Add verdicts about frames of a task. From `VERDICTS` on."""
+    """Add verdicts about frames of a task."""
 
     job: JobId
     task: int
@@ -418,20 +412,20 @@ class RestoreLostResults(Decision, frozen=True, kw_only=True, tag="ReclaimResult
 class HandBackTasks(Decision, frozen=True, kw_only=True):
     """Requeue a worker's tasks, or only one `attempt`, without counting a failure.
 
-    `heard_ms`: when the attempts have ended, if that was before now; from `EARLIER_END` on.
+    `heard_ms`: when the attempts have ended, if that was before now.
     """
 
     worker: WorkerId
     activity: str = ""
     attempt: AttemptId | None = None
-    heard_ms: int | UnsetType = UNSET
-    notice: Notice | UnsetType = UNSET
+    heard_ms: int = 0
+    notice: Notice | None = None
 
 
 class ProlongAttempt(Decision, frozen=True, kw_only=True):
     """End a lost attempt now instead of earlier: its worker has been at it until now.
 
-    From `PROLONGED_ATTEMPTS` on. A later merge may restore the earlier end.
+    A later merge may restore the earlier end.
     """
 
     job: JobId

@@ -1,8 +1,9 @@
 """What a task is, and the form in which decisions carry tasks."""
 
 from enum import StrEnum
+from typing import Final
 
-from msgspec import Struct
+from msgspec import Struct, msgpack
 
 
 class TaskRole(StrEnum):
@@ -44,3 +45,9 @@ class PackedTask(Struct, frozen=True, array_like=True, gc=False):
     commands: bytes
     role: TaskRole | None = None
     frames: str = ""
+
+
+unpack_tasks: Final = msgpack.Decoder(
+    tuple[list[PackedTask], list[tuple[int, list[tuple[int, int]]]]]
+).decode
+"""Decodes a page of tasks into the tasks, and the ranges of task numbers on which each depends."""

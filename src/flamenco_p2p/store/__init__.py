@@ -12,7 +12,7 @@ machine uses.
 A damaged or replaced database goes to the quarantine. A replacement is recorded in `raft.db` first,
 so that the next start can finish it.
 
-`schema` declares the farm's tables, `apply` changes them, and `reads` queries them. They migrate
-when all members raise the level (`farm/levels`); the other databases migrate when they are opened.
+`schema` declares the farm's tables, `apply` changes them, and `reads` queries them. Each database
+is upgraded when it is opened; `migrations` knows the older formats of the farm's data.
 Statuses are derived instead of stored, so pausing a job of 100,000 tasks changes one row.
 """

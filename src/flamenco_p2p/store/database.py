@@ -15,7 +15,6 @@ import msgspec
 
 from flamenco_p2p.common.errors import ProgramTooOld
 from flamenco_p2p.farm.levels import FIRST_LEVEL
-from flamenco_p2p.store import task_roles
 from flamenco_p2p.system import errors as system_errors
 from flamenco_p2p.system.disk import create_private
 
@@ -114,7 +113,6 @@ def _connect(where: Path | str, *, uri: bool = False) -> sqlite3.Connection:
     )  # fmt: skip
     # JSON columns hold ids in Base64, so queries need this function to compare them with other ids.
     db.create_function("base64", 1, lambda id_: id_ and b64encode(id_).decode(), deterministic=True)
-    task_roles.add_functions(db)
     return db
 
 

@@ -24,11 +24,10 @@ from flamenco_p2p.farm.events import Event
 from flamenco_p2p.farm.ids import JobId, NodeId
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.journal import Requester
-from flamenco_p2p.farm.levels import ONE_TEST_ENTRY
 from flamenco_p2p.raft.in_memory_log import apply_to_metadata
 from flamenco_p2p.raft.types import Entry, EntryKind, SnapshotMetadata
 from flamenco_p2p.rules.journal import journal_action
-from flamenco_p2p.store import released, schema
+from flamenco_p2p.store import schema
 from flamenco_p2p.store.apply import farm, holds, jobs, kept, merge, requests, requeueing, tasks
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import closed_on_error, open_reader, queries
@@ -198,8 +197,6 @@ class FarmState:
                 return self._answer_duplicate(entry, envelope.decision, *answered)
         work, decision = self._work, envelope.decision
         work.begin_decision(entry.index, node, envelope)
-        if type(decision) in released.DECISION_FIELDS:
-            decision = released.read_decision(decision, work.level)
         assignment, refusal = None, None
         try:
             assignment = HANDLERS[type(decision)](work, decision)
@@ -211,8 +208,6 @@ class FarmState:
         if envelope.request is not None:
             answer = {}
             if refusal is not None:
-                # These sentences are stored in replicated rows. Rewording one would make the rows
-                # of members with different versions differ.
                 kind = type(refusal).__name__
                 answer = {"refusal": kind, "problem": refusal.problem, "remedy": refusal.remedy}
             work.insert(schema.Requests, request_id=envelope.request, hlc=work.hlc, **answer)
@@ -225,7 +220,7 @@ class FarmState:
         asker = asker or Requester("", "")
         name, submitter = self.db.execute(FARM["name_of"], (action.about,)).fetchone() or ("", "")
         id_ = work.stamp
-        if action.deed == "to-look-at" and work.level >= ONE_TEST_ENTRY:
+        if action.deed == "to-look-at":
             # All parts of a split farm give the same id to the entry that says that a job's test
             # frames are ready. So the journal has that entry only once after they have merged.
             id_ = action.about + work.job(JobId(action.about)).stamp_of("desired")

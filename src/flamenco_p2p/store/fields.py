@@ -9,16 +9,7 @@ from typing import Any, ClassVar, Final, NamedTuple, cast
 
 from msgspec import json
 
-from flamenco_p2p.farm.levels import FIRST_LEVEL
 from flamenco_p2p.rules.cluster.row_merge import MergeRule, Row, greatest
-
-EARLY_LEVEL: Final = 9
-"""The columns up to this level always exist, because released versions add them when they start.
-
-Until the farm reaches the level of such a column, it is neither sent nor hashed. Later columns are
-added only when the level rises, so that an older version can still open the file after a rollback,
-or as a snapshot.
-"""
 
 Pick = Callable[[Mapping[str, Any]], tuple[Any, ...]]
 
@@ -105,14 +96,12 @@ class Role(Enum):
 class Field:
     """The declaration of one stored field.
 
-    `name` is its attribute in Python, and `column` its name in SQL and in a `Row`. The field is
-    used once the farm's tables have reached `level`.
+    `name` is its attribute in Python, and `column` its name in SQL and in a `Row`.
     """
 
     kind: Kind[Any]
     role: Role
     group: Group | None = None
-    level: int = FIRST_LEVEL
     column: str = ""
     name: str = ""
 
@@ -139,41 +128,39 @@ class Group:
 
     rule: MergeRule
 
-    def field[T](self, kind: Kind[T], *, level: int = FIRST_LEVEL, column: str = "") -> T:
-        return cast("T", Field(kind, Role.MERGED, self, level, column))
+    def field[T](self, kind: Kind[T], *, column: str = "") -> T:
+        return cast("T", Field(kind, Role.MERGED, self, column))
 
 
 def key[T](kind: Kind[T], *, column: str = "") -> T:
     return cast("T", Field(kind, Role.KEY, column=column))
 
 
-def merged[T](kind: Kind[T], rule: MergeRule, *, level: int = FIRST_LEVEL) -> T:
+def merged[T](kind: Kind[T], rule: MergeRule) -> T:
     """Declare a field that `rule` merges independently of the row's other fields."""
-    return Group(rule).field(kind, level=level)
+    return Group(rule).field(kind)
 
 
-def joined[T](kind: Kind[T], join: Callable[[T, T], T], *, level: int) -> T:
+def joined[T](kind: Kind[T], join: Callable[[T, T], T]) -> T:
     """Declare a field whose two values a merge combines with the function `join`."""
 
     def rule(a: Row, b: Row) -> Row:
         return {name: kind.stored(join(kind.read(a[name]), kind.read(b[name]))) for name in a}
 
-    return merged(kind, rule, level=level)
+    return merged(kind, rule)
 
 
-def register[T](
-    kind: Kind[T], *, level: int = FIRST_LEVEL, column: str = "", group: Group | None = None
-) -> T:
+def register[T](kind: Kind[T], *, column: str = "", group: Group | None = None) -> T:
     """Declare a value that people set. A merge keeps the one that was set last."""
-    return cast("T", Field(kind, Role.REGISTER, group or Group(greatest), level, column))
+    return cast("T", Field(kind, Role.REGISTER, group or Group(greatest), column))
 
 
 def unmerged[T](kind: Kind[T], *, column: str = "") -> T:
     return cast("T", Field(kind, Role.UNMERGED, column=column))
 
 
-def derived[T](kind: Kind[T], *, level: int = FIRST_LEVEL) -> T:
-    return cast("T", Field(kind, Role.DERIVED, level=level))
+def derived[T](kind: Kind[T]) -> T:
+    return cast("T", Field(kind, Role.DERIVED))
 
 
 TABLES: Final[dict[str, type[Table]]] = {}
@@ -210,41 +197,30 @@ class Table:
 
 
 class Layout:
-    """The columns that a table has at one level, and the SQL to read them.
+    """The columns of a table, and the SQL to read them.
 
-    `stored` has the columns that exist, `sent` those that a merge sends, in their order, and
-    `hashed` those that members compare. `level` is the last level that has added columns to this
-    table. `defaults` has the default values of the columns of later levels, and `blank` those of
-    all fields, by the fields' names.
+    `stored` has all columns, `sent` those that a merge sends, in their order, and `hashed` those
+    that members compare.
     """
 
-    def __init__(self, table: type[Table], level: int) -> None:
+    def __init__(self, table: type[Table]) -> None:
         fields = table.FIELDS.values()
-        used = [one for one in fields if one.level <= level]
         self.table = table.TABLE
-        self.level = max(one.level for one in used)
         self.key = tuple(one.column for one in fields if one.role is Role.KEY)
-        self.stored = {one.column: one for one in fields if one.level <= max(level, EARLY_LEVEL)}
-        self.sent = {one.column: one for one in used if one.group or one.role is Role.KEY}
-        self.hashed = {one.column for one in used if one.role is not Role.DERIVED}
-        self.defaults = {one.column: one.kind.default for one in fields if one.level > level}
-        self.names = [one.name for one in self.stored.values()]
-        self.blank: Row = {one.name: one.kind.default for one in fields}
+        self.stored = {one.column: one for one in fields}
+        self.sent = {one.column: one for one in fields if one.group or one.role is Role.KEY}
+        self.hashed = [one.column for one in fields if one.role is not Role.DERIVED]
         self.decoders = [(one.name, one.kind.decode) for one in fields if one.kind.decode]
         self.by_key = " AND ".join(f"{column} = ?" for column in self.key)
         self.select = f"SELECT {', '.join(self.stored)} FROM {self.table} WHERE {self.by_key}"
         self.select_sent = f"SELECT {', '.join(self.sent)} FROM {self.table} WHERE {self.by_key}"
         self._groups: dict[Group, list[str]] = {}
-        for one in used:
+        for one in fields:
             if one.group is not None:
                 self._groups.setdefault(one.group, []).append(one.column)
 
-    def merge(self, a: Row, b: Row, rules: Mapping[str, MergeRule] = {}) -> Row:
-        """Merge two rows with the same key.
-
-        `rules` replaces the declared rule of some groups of fields. Its keys are the first columns
-        of these groups.
-        """
+    def merge(self, a: Row, b: Row) -> Row:
+        """Merge two rows with the same key."""
         if a == b:
             return a
         row = dict(a)
@@ -252,11 +228,11 @@ class Layout:
         for group in filter(None, differing):
             columns = self._groups[group]
             one, other = {name: a[name] for name in columns}, {name: b[name] for name in columns}
-            row |= rules.get(columns[0], group.rule)(one, other)
+            row |= group.rule(one, other)
         return row
 
 
-layout: Final = cast("Callable[[type[Table], int], Layout]", cache(Layout))
+layout: Final = cast("Callable[[type[Table]], Layout]", cache(Layout))
 
 
 class Statement(NamedTuple):
@@ -290,13 +266,13 @@ def update_sql(shape: Layout, columns: Iterable[str]) -> str:
 
 
 @cache
-def statement(table: str, level: int, names: tuple[str, ...], on_conflict: str = "") -> Statement:
-    """Return a statement that writes the named fields, except those that this level lacks.
+def statement(table: str, names: tuple[str, ...], on_conflict: str = "") -> Statement:
+    """Return a statement that writes the named fields.
 
     It is an INSERT if `on_conflict` is given, and otherwise an UPDATE.
     """
-    declared, shape = TABLES[table].FIELDS, layout(TABLES[table], level)
-    fields = [declared[name] for name in names if declared[name].column in shape.stored]
+    declared, shape = TABLES[table].FIELDS, layout(TABLES[table])
+    fields = [declared[name] for name in names]
     if on_conflict:
         sql = insert_sql(shape, (one.column for one in fields), on_conflict)
     else:

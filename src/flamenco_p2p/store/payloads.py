@@ -1,6 +1,6 @@
 """Packs the changed rows of one part of a split farm, so that another part can merge them.
 
-A payload is a version byte, followed by a list of [table, version of its columns, rows] in msgpack.
+A payload is a version byte, followed by a list of [table, rows] in msgpack.
 Payloads must be applied in the order in which `collect_changes` yields them. An interrupted
 transfer starts over.
 
@@ -19,63 +19,47 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from flamenco_p2p.common.errors import InternalError, ProgramTooOld
+from flamenco_p2p.common.errors import InternalError
 from flamenco_p2p.farm import stamps
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.farm.levels import FIRST_LEVEL, LOCKING
 from flamenco_p2p.rules.cluster.row_merge import Row
 from flamenco_p2p.rules.lock import NewcomerRows, parse_access, record_of
-from flamenco_p2p.store import task_roles
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.fields import EARLY_LEVEL, Clock, Layout, layout
-from flamenco_p2p.store.released import convert_row
-from flamenco_p2p.store.rows import level_of
+from flamenco_p2p.store.fields import Clock, layout
 from flamenco_p2p.store.schema import JOB_TABLES, MERGE_IN_PROGRESS, TABLES
-from flamenco_p2p.store.tables import newest_level
 
 FARM, MERGE = queries("farm"), queries("merge")
 
-VERSION: Final = 1
+VERSION: Final = 2
 MAX_BYTES: Final = 200 * 1024
 COMPLETED_JOBS: Final = "whole_jobs"
 _COMPLETED_COLUMNS: Final = ("job_id", "n_total")
-# A table's version in a payload is its level minus this number, so the first level is version 1.
-_VERSION_TO_LEVEL: Final = FIRST_LEVEL - 1
 
 _Values = tuple[Any, ...]
-_SentRow = tuple[str, int, _Values]  # The items are the table's name, its version and the values.
+_SentRow = tuple[str, _Values]  # The items are the table's name and the values.
 
 
 class Section(NamedTuple):
     """The rows of one table in a merge payload."""
 
     table: str
-    version: int
     values: list[_Values]
-
-    @property
-    def level(self) -> int:
-        return self.version + _VERSION_TO_LEVEL
 
     @property
     def columns(self) -> tuple[str, ...]:
         if self.table == COMPLETED_JOBS:
             return _COMPLETED_COLUMNS
-        return tuple(layout(TABLES[self.table], self.level).sent)
+        return tuple(layout(TABLES[self.table]).sent)
 
-    def rows(self, level: int) -> list[Row]:
-        """Return the rows as dictionaries, converted to `level`, which must not be below theirs."""
+    def rows(self) -> list[Row]:
         columns = self.columns
-        rows = [dict(zip(columns, values, strict=True)) for values in self.values]
-        if self.version == _version(self.table, level):
-            return rows
-        return [convert_row(self.table, row, self.level, level) for row in rows]
+        return [dict(zip(columns, values, strict=True)) for values in self.values]
 
     def clocks(self) -> list[tuple[int, Clock]]:
         """Return the position and the form of each value in a row that is a time."""
         if self.table == COMPLETED_JOBS:
             return []
-        fields = layout(TABLES[self.table], self.level).sent.values()
+        fields = layout(TABLES[self.table]).sent.values()
         return [(at, one.kind.clock) for at, one in enumerate(fields) if one.kind.clock]
 
 
@@ -83,44 +67,22 @@ _encoder = msgspec.msgpack.Encoder()
 _decoder = msgspec.msgpack.Decoder(list[Section])
 
 
-def _version(table: str, level: int) -> int:
-    return 1 if table == COMPLETED_JOBS else layout(TABLES[table], level).level - _VERSION_TO_LEVEL
-
-
-def pack(sections: Iterable[tuple[str, int, list[Any]]]) -> bytes:
+def pack(sections: Iterable[tuple[str, list[Any]]]) -> bytes:
     return bytes([VERSION]) + _encoder.encode(list(sections))
 
 
 def unpack(payload: bytes) -> list[Section]:
-    """Decode a merge payload into its sections of rows.
-
-    Raises `ProgramTooOld` if a newer version wrote it, and `InternalError` if it is damaged.
-    """
-    if payload[:1] == bytes([VERSION]):
-        try:
-            sections = _decoder.decode(payload[1:])
-        except msgspec.DecodeError as error:
-            raise InternalError(
-                f"Rows of another branch of this farm are damaged: {error}."
-            ) from error
-        if all(map(_is_known, sections)):
+    """Decode a merge payload into its sections of rows. Raises `InternalError` if it is damaged."""
+    with suppress(msgspec.DecodeError):
+        sections = _decoder.decode(payload[1:])
+        if payload[0] == VERSION and all(map(_fits_table, sections)):
             return sections
-    raise ProgramTooOld(
-        "The rows of another branch of this farm were written by a newer version of this program."
-    )
+    raise InternalError("Rows of another branch of this farm are damaged.")
 
 
-def _is_known(section: Section) -> bool:
-    return (
-        section.table in (COMPLETED_JOBS, *TABLES)
-        and 0 < section.version <= _version(section.table, newest_level())
-        and {*map(len, section.values)} <= {len(section.columns)}
-    )
-
-
-def raises_level(payload: bytes, level: int) -> bool:
-    """Return whether a payload needs columns that tables of this level lack."""
-    return any(section.level > max(level, EARLY_LEVEL) for section in unpack(payload))
+def _fits_table(section: Section) -> bool:
+    is_known = section.table in (COMPLETED_JOBS, *TABLES)
+    return is_known and {*map(len, section.values)} <= {len(section.columns)}
 
 
 def collect_changes(
@@ -134,57 +96,40 @@ def collect_changes(
     changed = (row for table in TABLES if table != "requests" for row in _rows(db, table, known))
     yield from _payloads(changed, most_bytes)
     whole = db.execute("SELECT job_id, n_total FROM jobs WHERE arrived > ?", (known,))
-    yield from _payloads(((COMPLETED_JOBS, 1, row) for row in whole), most_bytes)
+    yield from _payloads(((COMPLETED_JOBS, row) for row in whole), most_bytes)
     # The stored answers to requests come last. Otherwise an interrupted transfer could bring an
     # answer without the change that it confirms.
     yield from _payloads(_rows(db, "requests", known), most_bytes)
 
 
 def _rows(db: sqlite3.Connection, table: str, known: int) -> Iterator[_SentRow]:
-    shape = layout(TABLES[table], level_of(db))
+    shape = layout(TABLES[table])
     columns, condition = ", ".join(shape.sent), "mod > :known"
     if table == "jobs":
         columns = columns.replace("complete,", "arrived <= :known,")
         condition += " AND complete = 1"
     elif table in JOB_TABLES:
-        columns = columns.replace("role, frames", task_roles.SENT)
         condition = (
             "(mod > :known OR job_id IN (SELECT job_id FROM jobs WHERE arrived > :known))"
             " AND job_id NOT IN (SELECT job_id FROM jobs WHERE complete = 0)"
         )
     sql = f"SELECT {columns} FROM {table} WHERE {condition} ORDER BY {', '.join(shape.key)}"
     for values in db.execute(sql, {"known": known}):
-        yield _oldest_form(shape, values)
-
-
-def _oldest_form(shape: Layout, values: _Values) -> _SentRow:
-    """Convert a row to the lowest level that loses none of its values, but not below `EARLY_LEVEL`.
-
-    So the receiving part of the farm need not raise its level, which would shut out its older
-    members, unless the row uses a newer field.
-    """
-    table = shape.table
-    for level in range(EARLY_LEVEL, shape.level):
-        row = dict(zip(shape.sent, values, strict=True))
-        older = convert_row(table, row, shape.level, level)
-        with suppress(ValueError):  # If the older form cannot hold a text, try the next level.
-            if convert_row(table, older, level, shape.level) == row:
-                return table, _version(table, level), tuple(older.values())
-    return table, shape.level - _VERSION_TO_LEVEL, values
+        yield table, values
 
 
 def _payloads(rows: Iterable[_SentRow], most_bytes: int) -> Iterator[bytes]:
-    sections: list[tuple[str, int, list[msgspec.Raw]]] = []
+    sections: list[tuple[str, list[msgspec.Raw]]] = []
     size = 0
-    for table, version, row in rows:
+    for table, row in rows:
         packed = _encoder.encode(row)
         if size + len(packed) > most_bytes and sections:
             yield pack(sections)
             sections, size = [], 0
-        if not sections or sections[-1][:2] != (table, version):
-            sections.append((table, version, []))
+        if not sections or sections[-1][0] != table:
+            sections.append((table, []))
             size += len(table) + 16
-        sections[-1][2].append(msgspec.Raw(packed))
+        sections[-1][1].append(msgspec.Raw(packed))
         size += len(packed)
     if sections:
         yield pack(sections)
@@ -241,7 +186,7 @@ def own_jobs_only(db: sqlite3.Connection, payload: bytes, node: NodeId) -> bytes
     """Reduce a payload to the rows that a locked farm accepts from a newly admitted node.
 
     The earlier payloads of the transfer must have been applied to `db`. The leader calls this
-    before it proposes the merge, so members of all versions get the same rows.
+    before it proposes the merge.
     """
 
     def exists(table: str, key: bytes) -> bool:
@@ -250,7 +195,6 @@ def own_jobs_only(db: sqlite3.Connection, payload: bytes, node: NodeId) -> bytes
     arriving = (job for (job,) in db.execute(MERGE["arriving_jobs"], (MERGE_IN_PROGRESS,)))
     selection, sections = NewcomerRows(node, exists, arriving), []
     for section in unpack(payload):
-        table, level = section.table, max(section.level, LOCKING)
-        kept = [tuple(row.values()) for row in selection.select(table, section.rows(level))]
-        sections.append((table, _version(table, level if kept else LOCKING), kept))
+        kept = selection.select(section.table, section.rows())
+        sections.append((section.table, [tuple(row.values()) for row in kept]))
     return pack(sections)

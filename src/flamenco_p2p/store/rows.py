@@ -7,9 +7,9 @@ from itertools import compress
 from operator import is_not, itemgetter
 from typing import Any, Final, Self
 
-from msgspec import Struct, UnsetType, structs
+from msgspec import Struct, structs
 
-from flamenco_p2p.common.notices import Notice
+from flamenco_p2p.common.notices import Notice, said
 from flamenco_p2p.farm import events, stamps
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
@@ -23,13 +23,6 @@ from flamenco_p2p.farm.jobs import (
     Tally,
     Task,
 )
-from flamenco_p2p.farm.levels import (
-    CAUSES,
-    LAST_WRITE_WINS,
-    LATEST_REQUESTS,
-    ROLES,
-    TYPED_FIELDS,
-)
 from flamenco_p2p.farm.statuses import (
     DesiredState,
     JobStatus,
@@ -38,12 +31,10 @@ from flamenco_p2p.farm.statuses import (
     WorkerStatus,
 )
 from flamenco_p2p.farm.workers import StatusRequest, Worker
-from flamenco_p2p.rules import released_sentences
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE, job_status, task_status
-from flamenco_p2p.rules.jobs.task_roles import derive_role
 from flamenco_p2p.rules.journal import JOB_END_ACTIONS, job_end_id
 from flamenco_p2p.rules.workers.worker_status import request_after_change
-from flamenco_p2p.store import released, schema
+from flamenco_p2p.store import schema
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.fields import Statement, Table, layout, shared_fields, statement
 from flamenco_p2p.store.frame_count import count_frames
@@ -66,41 +57,25 @@ _SET_BY_SQL: Final = ("away", "counted")
 _TASK_CHANGES: Final = tuple(sorted(schema.Tasks.FIELDS.keys() - {*TASK_DEFINITION, *_SET_BY_SQL}))
 
 
-def level_of(db: sqlite3.Connection) -> int:
-    return int(db.execute("PRAGMA user_version").fetchone()[0])
-
-
 class LoadedRow(Table):
-    """A row in memory that has all declared fields as attributes.
+    """A row in memory that has all declared fields as attributes."""
 
-    The fields that its table lacks at its `level` have their defaults.
-    """
-
-    level: int
-
-    def __init__(self, level: int, stored: Sequence[Any]) -> None:
-        shape = layout(type(self), level)
-        values = shape.blank.copy()  # Copying a full dict is faster than growing an empty one.
-        values.update(zip(shape.names, stored, strict=True))
-        if level < TYPED_FIELDS:
-            values |= released.read_row(self.TABLE, values)
-        for name, decode in shape.decoders:
+    def __init__(self, stored: Sequence[Any]) -> None:
+        values = dict(zip(self.FIELDS, stored, strict=True))
+        for name, decode in layout(type(self)).decoders:
             values[name] = decode(values[name])
         self.__dict__ = values
-        self.level = level
 
     @classmethod
     def load(cls, db: sqlite3.Connection, key: bytes) -> Self | None:
-        level = level_of(db)
-        stored = db.execute(layout(cls, level).select, (key,)).fetchone()
-        return None if stored is None else cls(level, stored)
+        stored = db.execute(layout(cls).select, (key,)).fetchone()
+        return None if stored is None else cls(stored)
 
     @classmethod
     def load_all(cls, db: sqlite3.Connection, sql: str, *values: object) -> list[Self]:
         """Return the rows of a query that begins with `SELECT *`."""
-        level = level_of(db)
-        sql = sql.replace("*", ", ".join(layout(cls, level).stored), 1)
-        return [cls(level, stored) for stored in db.execute(sql, values)]
+        sql = sql.replace("*", ", ".join(layout(cls).stored), 1)
+        return [cls(stored) for stored in db.execute(sql, values)]
 
     def stamp_of(self, register: str) -> bytes:
         stamp: bytes = getattr(self, f"{register}_stamp")
@@ -114,7 +89,7 @@ class LoadedRow(Table):
         return is_change
 
     def write(self, db: sqlite3.Connection, names: tuple[str, ...]) -> None:
-        execute(db, statement(self.TABLE, self.level, names), vars(self))
+        execute(db, statement(self.TABLE, names), vars(self))
 
     def _record[RecordT: Struct](self, kind: type[RecordT], **others: object) -> RecordT:
         """Build a `kind` from `others`, and from the row's fields of the same names."""
@@ -133,8 +108,8 @@ def execute(db: sqlite3.Connection, how: Statement, values: Mapping[str, Any]) -
 
 
 class JobRow(schema.Jobs, LoadedRow):
-    def __init__(self, level: int, stored: Sequence[Any]) -> None:
-        super().__init__(level, stored)
+    def __init__(self, stored: Sequence[Any]) -> None:
+        super().__init__(stored)
         self._saved = _job_values(vars(self))
         self.last_announced = self.status if self.complete else None
 
@@ -165,8 +140,6 @@ class JobRow(schema.Jobs, LoadedRow):
     def frame_count(self, db: sqlite3.Connection) -> FrameCount:
         if not self.complete:
             return FrameCount()
-        if self.level < ROLES:
-            count_frames(db, self, self.level)
         may_test = self.approval and self.status in SCHEDULABLE
         pause = self.task(db, self.approval) if may_test else None
         return FrameCount(
@@ -186,13 +159,9 @@ class JobRow(schema.Jobs, LoadedRow):
             self.frames_failed += change * frames
 
     def set_activity(
-        self, activity: str, cause: Cause | UnsetType = Cause.OTHER, error: Notice | None = None
+        self, activity: str, cause: Cause = Cause.OTHER, error: Notice | None = None
     ) -> None:
-        if self.level < TYPED_FIELDS:
-            # Older tables do not store the cause, so derive it from the sentence, as loading does.
-            cause = released.cause_of(activity)
-        self.activity, self.error = activity, error if self.level >= CAUSES else None
-        self.cause = released.stored_cause(cause or Cause.OTHER, self.level)
+        self.activity, self.cause, self.error = activity, cause, error
 
     def derive_status(self) -> JobStatus:
         return job_status(
@@ -201,20 +170,18 @@ class JobRow(schema.Jobs, LoadedRow):
             failed=self.given_up >= self.since,
             started=self.started >= self.requeued,
             tally=self.tally,
-            may_complete=self.desired is not DesiredState.CANCELED or self.level < LATEST_REQUESTS,
+            may_complete=self.desired is not DesiredState.CANCELED,
         )
 
     def save(self, db: sqlite3.Connection) -> None:
         """Write only the fields that have changed, since most decisions change few of them."""
-        if self.counted_tasks != self.n_total and self.complete and self.level >= ROLES:
-            count_frames(db, self, self.level)
+        if self.counted_tasks != self.n_total and self.complete:
+            count_frames(db, self)
         before, self._saved = self._saved, _job_values(vars(self))
         changed = tuple(compress(self.FIELDS, map(is_not, before, self._saved)))
         self.write(db, changed if "mod" in changed else ("mod", *changed))
         if not _IN_SPEC.isdisjoint(changed):
             vars(self).pop("spec", None)
-        if self.level < TYPED_FIELDS and ("device" in changed or "chosen_blender" in changed):
-            released.save_needs(db, self.id, self.spec)
 
     def ended_ms(self, db: sqlite3.Connection) -> int | None:
         """Return when the job ended, or None if it has not ended.
@@ -237,18 +204,11 @@ class JobRow(schema.Jobs, LoadedRow):
         return self.updated_ms if self.status in ENDED_STATUSES else None
 
     def record(self, db: sqlite3.Connection) -> Job:
-        cause, error = released.job_cause(self.cause, self.activity), None
-        # After a merge, the activity of a failed job may describe a pause from a part of the farm
-        # in which it had not failed. That text is no error.
-        is_pause = cause in (Cause.PAUSED, Cause.AWAITED_JOB_DELETED)
-        if self.status is JobStatus.FAILED and self.activity and not is_pause:
-            error = self.error or released_sentences.read_error(self.activity)
         return self._record(
             Job,
             spec=self.spec,
-            cause=cause,
-            error=error,
-            warnings=self.notices or tuple(map(released_sentences.read_warning, self.warnings)),
+            error=self.error if self.status is JobStatus.FAILED else None,
+            warnings=self.notices or tuple(map(said, self.warnings)),
             tally=self.tally,
             frames=self.frame_count(db),
             conditions=self.conditions,
@@ -262,25 +222,19 @@ class JobRow(schema.Jobs, LoadedRow):
         return db.execute(JOBS["is_blocked"], values).fetchone() is not None
 
     def task(self, db: sqlite3.Connection, no: int) -> TaskRow | None:
-        stored = db.execute(layout(TaskRow, self.level).select, (self.id, no)).fetchone()
-        if stored is None:
-            return None
-        task = TaskRow(self, stored)
-        if self.level < ROLES:
-            commands = db.execute(TASKS["commands"], task.key).fetchone() or ()
-            task.role, task.frames = derive_role(self.type, task.name, *commands)
-        return task
+        stored = db.execute(layout(TaskRow).select, (self.id, no)).fetchone()
+        return None if stored is None else TaskRow(self, stored)
 
 
 class TaskRow(schema.Tasks, LoadedRow):
     """The row of a task. Load it with `JobRow.task`, since saving it updates the job's counts."""
 
     def __init__(self, job: JobRow, stored: Sequence[Any]) -> None:
-        super().__init__(job.level, stored)
+        super().__init__(stored)
         self.job, self.key = job, TaskKey(job.id, self.no)
         self._tally_key, self.last_status = self.tally_key(), self.status(job.status)
 
-    def set_activity(self, activity: str, cause: Cause | UnsetType = Cause.OTHER) -> None:
+    def set_activity(self, activity: str, cause: Cause = Cause.OTHER) -> None:
         self.activity, self.repeats_test = activity, cause is Cause.TEST_REPEATED
 
     def begin_round(self, now_ms: int) -> None:
@@ -358,11 +312,10 @@ class WorkerRow(schema.Workers, LoadedRow):
         """Return the requested status, or None if the worker has already reached it.
 
         A fulfilled request stays stored, since the worker may have another status in another part
-        of a split farm. Below the level `LAST_WRITE_WINS`, a stored request is always open.
+        of a split farm.
         """
-        if (request := self.request) is None or self.level < LAST_WRITE_WINS:
-            return request
-        return request_after_change(self.status, request)
+        request = self.request
+        return None if request is None else request_after_change(self.status, request)
 
     def save(self, db: sqlite3.Connection) -> None:
         self.write(db, tuple(self.FIELDS))

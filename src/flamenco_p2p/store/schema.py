@@ -1,12 +1,11 @@
 """The farm's replicated tables. Each field is declared here, and only here.
 
 A field's declaration determines its column, how it is loaded, saved, sent and merged, and whether
-it is hashed. A new field needs a new level, and its column appears when the farm reaches that
-level.
+it is hashed. A new field also needs an entry in `migrations`.
 
 Keys come from decisions, never from the database. A merge applies the tables in the order of their
 declaration, and sends the values of a row in the order of its fields. Within a group, the first
-field that differs decides which row wins. So fields are only added, never moved.
+field that differs decides which row wins.
 """
 
 from dataclasses import replace
@@ -74,6 +73,7 @@ DEVICE = f.json_text(DeviceNeed, NO_DEVICE_NEED)
 CHOSEN: Kind[ChosenBlender | None] = f.json_text(ChosenBlender, None)
 NOTICE: Kind[Notice | None] = f.json_text(Notice, None)
 VERDICTS: Kind[Verdicts] = f.json_text(Verdicts, ())
+COMPLETION = f.json_text(Completion, Completion())
 NOTICES = f.json_text(tuple[Notice, ...], UNSET)
 TAGS = Kind[frozenset[TagId]](
     "BLOB",
@@ -150,7 +150,7 @@ class Workers(Table, table="workers"):
     blenders = _sign_on.field(f.json_blob(tuple[InstalledBlender, ...]))
     can_fetch = _sign_on.field(FLAG)
     node = _sign_on.field(f.optional(NODE), column="node_id")
-    is_temporary = _sign_on.field(FLAG, level=10)
+    is_temporary = _sign_on.field(FLAG)
 
     status = f.register(f.choice(WorkerStatus))
 
@@ -173,9 +173,9 @@ class RemovedJobs(Table, table="removed_jobs"):
     hlc = f.merged(f.HLC, smallest)
     # The removed job's version number is kept, so that no other job of its shot gets it.
     _number = Group(greatest)
-    version = _number.field(INTEGER, level=17)
-    shot = _number.field(TEXT, level=17)
-    project = _number.field(TEXT, level=17)
+    version = _number.field(INTEGER)
+    shot = _number.field(TEXT)
+    project = _number.field(TEXT)
 
 
 class Jobs(Table, table="jobs"):
@@ -195,77 +195,74 @@ class Jobs(Table, table="jobs"):
     shaman_checkout_id = _submission.field(TEXT)
 
     blender = f.merged(SERIES, smallest)  # This version of Blender has saved the job's .blend.
-    device = f.joined(DEVICE, join_device_needs, level=10)
-    chosen_blender = f.joined(CHOSEN, later_choice, level=10)
+    device = f.joined(DEVICE, join_device_needs)
+    chosen_blender = f.joined(CHOSEN, later_choice)
     checkout: Checkout | None = f.merged(f.json_text(Checkout, None), smallest)
 
     desired = f.register(f.choice(DesiredState))
     # `confirmed` is the value that `desired` had when a person last asked for frames. `of_set` is
     # the last status that was requested for the job's whole set.
-    confirmed: DesiredState | None = f.register(f.json_text(DesiredState, None), level=15)
+    confirmed: DesiredState | None = f.register(f.json_text(DesiredState, None))
     _of_set = Group(greatest)
-    of_set: JobStatus | None = f.register(f.json_text(JobStatus, None), level=15, group=_of_set)
+    of_set: JobStatus | None = f.register(f.json_text(JobStatus, None), group=_of_set)
     # This is how many jobs the set had when `of_set` was requested. After a merge, it shows whether
     # the rows of all these jobs have arrived.
-    reached = _of_set.field(INTEGER, level=15)
+    reached = _of_set.field(INTEGER)
     priority = f.register(INTEGER)
     worker_tag = f.register(f.optional(TAG))
     deleted = f.register(FLAG, column="binned")  # The register's stamp says when it was deleted.
     _overrides = Group(greatest)
-    overrides: Overrides = f.register(f.json_text(Overrides, {}), level=8, group=_overrides)
-    after = f.register(AWAITED_JOBS, level=9, column="after_jobs")
-    not_before_ms = f.register(INTEGER, level=9, column="not_before")
-    max_machines = f.register(INTEGER, level=9)
-    limits = f.register(f.WORDS, level=9)
-    note = f.register(TEXT, level=11)
-    done_by_ms = f.register(INTEGER, level=12, column="done_by")
-    outlook: DeadlineOutlook | None = f.register(f.json_text(DeadlineOutlook, None), level=12)
-    in_set: SetMember | UnsetType = f.merged(f.json_text(SetMember, UNSET), greatest, level=12)
-    holds: bool | UnsetType = f.merged(f.json_text(bool, UNSET), greatest, level=12)
-    hold_finding = f.merged(Kind("INTEGER", 0, HoldFinding, int), greatest, level=12)
-    held_frames = f.merged(INTEGER, greatest, level=12)
+    overrides: Overrides = f.register(f.json_text(Overrides, {}), group=_overrides)
+    after = f.register(AWAITED_JOBS, column="after_jobs")
+    not_before_ms = f.register(INTEGER, column="not_before")
+    max_machines = f.register(INTEGER)
+    limits = f.register(f.WORDS)
+    note = f.register(TEXT)
+    done_by_ms = f.register(INTEGER, column="done_by")
+    outlook: DeadlineOutlook | None = f.register(f.json_text(DeadlineOutlook, None))
+    in_set: SetMember | UnsetType = f.merged(f.json_text(SetMember, UNSET), greatest)
+    holds: bool | UnsetType = f.merged(f.json_text(bool, UNSET), greatest)
+    hold_finding = f.merged(Kind("INTEGER", 0, HoldFinding, int), greatest)
+    held_frames = f.merged(INTEGER, greatest)
     # This is when the job's overrides got their present values.
-    overridden_ms = _overrides.field(TIME, level=13)
+    overridden_ms = _overrides.field(TIME)
     # True if Blender could not divide the job's image between machines, so that the tasks for its
     # parts have made nothing.
-    undivided = f.merged(FLAG, greatest, level=14)
+    undivided = f.merged(FLAG, greatest)
 
-    warnings: tuple[str, ...] = f.merged(f.json_text(tuple[str, ...], ()), greatest, level=8)
-    notices: tuple[Notice, ...] | UnsetType = f.merged(NOTICES, greatest, level=15)
-    keeps: bool | UnsetType = f.merged(f.json_text(bool, UNSET), greatest, level=15)
+    warnings: tuple[str, ...] = f.merged(f.json_text(tuple[str, ...], ()), greatest)
+    notices: tuple[Notice, ...] | UnsetType = f.merged(NOTICES, greatest)
+    keeps: bool | UnsetType = f.merged(f.json_text(bool, UNSET), greatest)
     shared_files: tuple[OpenedFile, ...] | UnsetType = f.merged(
-        f.json_text(tuple[OpenedFile, ...], UNSET), greatest, level=16
+        f.json_text(tuple[OpenedFile, ...], UNSET), greatest
     )
-    finish_again: FinishAgain | UnsetType = f.merged(
-        f.json_text(FinishAgain, UNSET), greatest, level=16
-    )
-    check_plan: CheckPlan | UnsetType = f.merged(f.json_text(CheckPlan, UNSET), greatest, level=17)
-    shot = f.merged(SHOT, greatest, level=17)
+    finish_again: FinishAgain | UnsetType = f.merged(f.json_text(FinishAgain, UNSET), greatest)
+    check_plan: CheckPlan | UnsetType = f.merged(f.json_text(CheckPlan, UNSET), greatest)
+    shot = f.merged(SHOT, greatest)
     # `apply/versions` assigns this number.
-    version = f.merged(f.optional(INTEGER), smallest, level=17)
+    version = f.merged(f.optional(INTEGER), smallest)
     complete = f.merged(FLAG, greatest)  # True once all tasks of the job are stored.
     delete_requested_ms = f.merged(f.optional(TIME), smallest)
     epoch = f.merged(EPOCH, greatest)  # Each requeue or retry of tasks raises this number.
     requeued = f.merged(EPOCH, greatest)  # In this epoch the whole job was last requeued.
     # In this epoch the job's frames were last restarted with fewer samples.
-    restarted = f.merged(INTEGER, greatest, level=15)
+    restarted = f.merged(INTEGER, greatest)
     # This is when all tasks of the job were last requeued at once.
-    rerun_ms = f.merged(TIME, greatest, level=15)
+    rerun_ms = f.merged(TIME, greatest)
     # This is the value that `requeued` had when a task was last assigned. The job counts as started
     # unless `requeued` has risen since.
     started = f.merged(INTEGER, greatest)
-    # `given_up` is when the job failed, and `since` when people last asked it to run. Below level
-    # 8, both hold epochs instead of times.
+    # `given_up` is when the job failed, and `since` when people last asked it to run.
     given_up = f.merged(f.ROUND, greatest)
     since = f.merged(replace(f.ROUND, default=1), greatest)
     # If this equals `epoch`, the job's failure was dismissed and needs no more attention.
-    dismissed = f.merged(INTEGER, greatest, level=9)
+    dismissed = f.merged(INTEGER, greatest)
 
     _last_change = Group(greatest)
     updated_ms = _last_change.field(TIME)
     activity = _last_change.field(TEXT)
-    cause = _last_change.field(f.choice(Cause), level=10)
-    error = _last_change.field(NOTICE, level=15)
+    cause = _last_change.field(f.choice(Cause))
+    error = _last_change.field(NOTICE)
 
     # This counts the pages of tasks that have arrived, or is `MERGE_IN_PROGRESS`.
     slices = f.derived(INTEGER)
@@ -280,13 +277,13 @@ class Jobs(Table, table="jobs"):
     steps_total = f.derived(INTEGER)
     steps_done = f.derived(INTEGER)
     # This is the value that `n_total` had when the job's frames were last counted.
-    counted_tasks = f.derived(INTEGER, level=15)
-    n_frames = f.derived(INTEGER, level=15)
-    frames_done = f.derived(INTEGER, level=15)
-    frames_failed = f.derived(INTEGER, level=15)
-    noun = f.derived(replace(TEXT, default="frame"), level=15)
+    counted_tasks = f.derived(INTEGER)
+    n_frames = f.derived(INTEGER)
+    frames_done = f.derived(INTEGER)
+    frames_failed = f.derived(INTEGER)
+    noun = f.derived(replace(TEXT, default="frame"))
     # This is the number of the task that waits for the approval of the test frames, or 0.
-    approval = f.derived(INTEGER, level=15)
+    approval = f.derived(INTEGER)
 
 
 class TaskCommands(Table, table="task_commands"):
@@ -310,13 +307,13 @@ class Tasks(Table, table="tasks"):
     type = _definition.field(TEXT)
     priority = _definition.field(INTEGER)
     steps = _definition.field(INTEGER)
-    role = _definition.field(ROLE, level=15)
-    frames = _definition.field(TEXT, level=15)
+    role = _definition.field(ROLE)
+    frames = _definition.field(TEXT)
 
     _progress = Group(row_merge.merge_progress)
     # `since` is when a person last requeued the task, which voids its earlier results. The epoch
     # cannot say this: a retry after a failure begins an epoch, too, but is no reason to lose a
-    # finished frame. Below level 8, `since` holds an epoch.
+    # finished frame.
     since = _progress.field(replace(f.ROUND, default=1))
     state = _progress.field(TASK_STATE)
     epoch = _progress.field(EPOCH)
@@ -325,18 +322,18 @@ class Tasks(Table, table="tasks"):
     # If the task runs again because its results were lost, this is the epoch that had made them.
     lost = _progress.field(INTEGER)
     # This is when a person last canceled the task, or marked it as failed.
-    stopped = _progress.field(f.ROUND, level=8)
-    stopped_as = _progress.field(TASK_STATE, level=8)
+    stopped = _progress.field(f.ROUND)
+    stopped_as = _progress.field(TASK_STATE)
 
     _last_change = Group(greatest)
     updated_ms = _last_change.field(TIME)
     activity = _last_change.field(TEXT)
-    repeats_test = _last_change.field(FLAG, level=10)
+    repeats_test = _last_change.field(FLAG)
 
     # This number grows when the task is requeued, to show that results built on it are outdated.
-    revision = f.merged(INTEGER, greatest, level=13)
+    revision = f.merged(INTEGER, greatest)
     # These say, for each picture of the task, what rendering it a second time has found out.
-    verdicts = f.joined(VERDICTS, join_verdicts, level=15)
+    verdicts = f.joined(VERDICTS, join_verdicts)
 
     # These fields say who runs the task. After a merge, they are derived from its open attempts.
     worker = f.unmerged(f.optional(WORKER), column="worker_id")
@@ -349,7 +346,7 @@ class Tasks(Table, table="tasks"):
     ready = f.derived(INTEGER)
     away = f.derived(INTEGER)  # 1 if the task is done and has results that are not delivered yet.
     # The task stands for so many frames in the job's progress.
-    counted = f.derived(replace(INTEGER, default=1), level=15)
+    counted = f.derived(replace(INTEGER, default=1))
 
 
 class Dependencies(Table, table="dependencies"):
@@ -368,19 +365,19 @@ class Attempts(Table, table="attempts"):
     worker_id = _start.field(WORKER)
     started_ms = _start.field(TIME)
     # This copy of the job's `overridden_ms` shows which overrides the attempt has rendered with.
-    overridden_ms = _start.field(TIME, level=13)
+    overridden_ms = _start.field(TIME)
     # This is the sum of the dependencies' `revision` when the attempt began. If the sum has changed
     # since, the attempt has used outdated results.
-    input_revisions = _start.field(INTEGER, level=13)
+    input_revisions = _start.field(INTEGER)
     # For a video, this is a digest of the pictures from which it is made.
-    input_pictures = _start.field(BLOB, level=15)
+    input_pictures = _start.field(BLOB)
 
     _end = Group(row_merge.merge_attempt_end)
     ended_ms = _end.field(f.optional(TIME))
     outcome = _end.field(TEXT)
     message = _end.field(TEXT)
-    completion = _end.field(f.json_text(Completion, None), level=9)
-    cause = _end.field(NOTICE, level=15)
+    completion = _end.field(COMPLETION)
+    cause = _end.field(NOTICE)
 
 
 class Failures(Table, table="failures"):

@@ -20,7 +20,7 @@ from flamenco_p2p.store.database import check_version, open_reader, require_dama
 from flamenco_p2p.store.farm_state import load_metadata
 from flamenco_p2p.store.quarantine import move_to_quarantine, unused_name
 from flamenco_p2p.store.raft_log import RaftLog
-from flamenco_p2p.store.tables import newest_level
+from flamenco_p2p.store.tables import FORMAT
 from flamenco_p2p.store.without_secrets import copy_without_secrets
 from flamenco_p2p.system.disk import PRIVATE_FOLDER_MODE, flush, rename_durably, sqlite_side_files
 
@@ -128,7 +128,7 @@ def check_snapshot(path: Path, sha256: str) -> SnapshotMetadata:
     try:
         with closing(open_reader(path)) as db:
             _check_pages(db)
-            check_version(db, "farm", newest_level())
+            check_version(db, "farm", FORMAT)
             base = load_metadata(db)
     except (sqlite3.DatabaseError, msgspec.MsgspecError) as error:
         raise DamagedDatabase(f"{path.name}: {error}") from error

@@ -11,7 +11,6 @@ import msgspec
 
 from flamenco_p2p.store import database, migrations
 from flamenco_p2p.store.fields import layout
-from flamenco_p2p.store.rows import level_of
 from flamenco_p2p.store.schema import SCRIPT, TABLES
 
 log = logging.getLogger(__name__)
@@ -19,8 +18,6 @@ log = logging.getLogger(__name__)
 FORMAT: Final = 19
 """The format of the farm's tables, of decisions and of merge payloads."""
 
-HASH_VERSION: Final = 1
-SCHEMA_HASH_BYTES: Final = 4
 ROWS_AT_ONCE = 200
 
 
@@ -49,47 +46,27 @@ def open_tables(path: Path) -> sqlite3.Connection:
 
 def _create_tables(db: sqlite3.Connection) -> None:
     for name, table in TABLES.items():
-        shape = layout(table, FORMAT)
+        shape = layout(table)
         columns = ", ".join(one.definition for one in shape.stored.values())
         key = f"PRIMARY KEY ({', '.join(shape.key)})"
         db.execute(f"CREATE TABLE {name} ({columns}, {key}) WITHOUT ROWID, STRICT")
     database.migrate(db, SCRIPT, FORMAT)
 
 
-def raise_level(db: sqlite3.Connection, to_level: int) -> None:
-    """Do nothing: open tables have today's format."""
-
-
-def _columns(db: sqlite3.Connection, table: str) -> set[str]:
-    return {name for (name,) in db.execute("SELECT name FROM pragma_table_info(?)", (table,))}
-
-
 def state_hash(db: sqlite3.Connection, pause: Callable[[], None] = lambda: None) -> bytes:
-    """Return the hash by which members compare their rows: 4 bytes for the columns, 16 for rows.
+    """Return the hash by which members compare their rows.
 
     `pause` is called after every few rows. An exception from it aborts the hashing.
     """
-    tables = []
-    for name in sorted(TABLES):
-        shape = layout(TABLES[name], level_of(db))
-        undeclared = _columns(db, name) - shape.stored.keys()
-        tables.append((name, sorted(shape.hashed | undeclared), ", ".join(shape.key)))
     encode = msgspec.msgpack.Encoder().encode
-    of_schema = hashlib.blake2b(encode((HASH_VERSION, tables)), digest_size=SCHEMA_HASH_BYTES)
-    of_rows = hashlib.blake2b(digest_size=16)
-    for table, columns, key in tables:
-        of_rows.update(encode(table))
-        rows = db.execute(f"SELECT {', '.join(columns)} FROM {table} ORDER BY {key}")
+    digest = hashlib.blake2b(digest_size=16)
+    for name, table in TABLES.items():
+        shape = layout(table)
+        columns, key = ", ".join(shape.hashed), ", ".join(shape.key)
+        digest.update(encode(name))
+        rows = db.execute(f"SELECT {columns} FROM {name} ORDER BY {key}")
         while page := rows.fetchmany(ROWS_AT_ONCE):
             # Each row is encoded by itself, so that the hash does not depend on `ROWS_AT_ONCE`.
-            of_rows.update(b"".join(map(encode, page)))
+            digest.update(b"".join(map(encode, page)))
             pause()
-    return of_schema.digest() + of_rows.digest()
-
-
-def hashes_conflict(one: bytes, other: bytes) -> bool:
-    """Return whether two members' hashes at the same log index prove that their rows differ.
-
-    Hashes of different sets of columns prove nothing.
-    """
-    return one != other and one[:SCHEMA_HASH_BYTES] == other[:SCHEMA_HASH_BYTES]
+    return digest.digest()

@@ -16,7 +16,7 @@ from flamenco_p2p.wire.cluster import peer_protocol
 from tests.integration.farm.api import requests
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.nodes import node
-from tests.integration.farm.test_mixed_versions import eventually, two_vote, until
+from tests.integration.farm.test_wrong_rows import eventually, two_vote, until
 
 NEW = Build(id="b" * 16, version="91.0")
 

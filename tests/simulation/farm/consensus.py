@@ -20,15 +20,14 @@ from flamenco_p2p import clock
 from flamenco_p2p.cluster.replication.pending import AppliedTables, Proposals
 from flamenco_p2p.common.errors import NotManager, Refused
 from flamenco_p2p.farm.cluster import Contact, NodeView
-from flamenco_p2p.farm.decisions import Envelope, MergeRows, RaiseLevel
+from flamenco_p2p.farm.decisions import Envelope, MergeRows
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft.effects import Proposed
 from flamenco_p2p.raft.generation_order import common_index
 from flamenco_p2p.raft.types import AbsorbedPayload, Entry, EntryKind
-from flamenco_p2p.store import database, farm_state, released
+from flamenco_p2p.store import database, farm_state
 from flamenco_p2p.store.payloads import collect_changes, latest_hlc
 from flamenco_p2p.store.reads.farm import FarmReads
-from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.wire.cluster.decisions import encode_batch
 from tests.simulation.farm.reached import states_of_merge
 from tests.simulation.farm.virtual_time import now_s
@@ -47,8 +46,7 @@ def _connect():
 @cache
 def _new_farm():
     """Return the first entry of each run, and the tables after it."""
-    raising = Envelope(1, RaiseLevel(level=newest_level()))
-    entry = Entry(1, b"first", 1, EntryKind.WORK, encode_batch(NodeId(bytes(16)), [raising]))
+    entry = Entry(1, b"first", 1, EntryKind.WORK, encode_batch(NodeId(bytes(16)), []))
     with tempfile.TemporaryDirectory() as folder:
         state = farm_state.FarmState(Path(folder, "farm.db"))
         state.apply([entry])
@@ -137,8 +135,7 @@ class Replica:
             raise NotManager
         outcome = ": outcome unknown"
         try:
-            written = released.write_decision(decision, newest_level())
-            applied = await self._proposals.propose(written, request)
+            applied = await self._proposals.propose(decision, request)
             outcome = ""
         except Refused as error:
             outcome = f": refused. {error.problem}"

@@ -2,8 +2,8 @@
 
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.statuses import DesiredState
+from flamenco_p2p.farm.tasks import unpack_tasks
 from flamenco_p2p.raft.types import EntryKind
-from flamenco_p2p.store.task_roles import unpack_tasks
 from flamenco_p2p.wire.cluster.decisions import decode_batch
 
 

@@ -6,32 +6,14 @@ import pytest
 
 from flamenco_p2p.common.notices import Notice, errors, remarks, said, warnings, words
 from flamenco_p2p.common.notices.table import WORDS
-from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.rules import released_sentences as released
 from flamenco_p2p.rules.errors import concerns_whole_scene, join_errors, needs_new_file, signature
 from flamenco_p2p.rules.jobs.repairs import repair_kinds
 from flamenco_p2p.rules.jobs.status import CAUSES, JobAction, action_text
-from flamenco_p2p.store.released import cause_of
-from tests.unit.notices import IN_AN_EARLIER_FRAME, TEST_FRAMES_READY, speak_nonsense
+from tests.unit.notices import IN_AN_EARLIER_FRAME, speak_nonsense
 
 STOPPED = "All its tasks fail alike, on anna and bert: Error: no camera"
-
-
-@pytest.mark.parametrize(
-    ("activity", "cause"),
-    [
-        (TEST_FRAMES_READY, Cause.TEST_FRAMES),
-        ("Paused, as a job that it waited for was deleted permanently", Cause.AWAITED_JOB_DELETED),
-        ("Failed: Error: no camera", Cause.FAILED_TASK),
-        (STOPPED, Cause.SCENE),
-        ("3 of 5 tasks have failed", Cause.OTHER),
-        ("Paused: lunch", Cause.OTHER),  # level 10 has no value for it
-        ("", Cause.OTHER),
-    ],
-)
-def test_a_stored_activity_names_its_cause(activity, cause):
-    assert cause_of(activity) is cause
 
 
 @pytest.mark.parametrize("action", JobAction)

@@ -14,7 +14,6 @@ from flamenco_p2p.farm.journal import Requester
 from flamenco_p2p.raft.types import Entry, EntryKind
 from flamenco_p2p.store.fields import layout
 from flamenco_p2p.store.payloads import MAX_BYTES, collect_changes, latest_hlc
-from flamenco_p2p.store.rows import level_of
 from flamenco_p2p.store.schema import TABLES
 from flamenco_p2p.wire.cluster.decisions import encode_batch
 from tests.unit.store.in_memory_farm import BEGINNING_MS, GID, FarmOnPaper
@@ -32,7 +31,7 @@ class Branch(FarmOnPaper):
     def __init__(self, trunk: FarmOnPaper, number: int) -> None:
         path = trunk.path.with_name(f"{trunk.path.stem}-{number}.db")
         path.write_bytes(trunk.state.db.serialize())
-        super().__init__(path, level_of(trunk.state.db))
+        super().__init__(path)
         trunk.branches.append(self)
         self.log = list(trunk.log)
         self.known = len(trunk.log)
@@ -90,7 +89,7 @@ def replicated_rows(branch: FarmOnPaper, *, without: Collection[str] = ()) -> Ta
     """
     rows: Tables = {}
     for table, declared in TABLES.items():
-        join = layout(declared, level_of(branch.reader))
+        join = layout(declared)
         left_out = {*BOOKKEEPING, *(without if table == "tasks" else ())}
         columns = [c for c in join.stored if c not in left_out]
         complete = ""

@@ -34,7 +34,7 @@ from flamenco_p2p.raft.types import Entry, EntryKind, GenerationId, SnapshotMeta
 from flamenco_p2p.store.database import open_reader
 from flamenco_p2p.store.farm_state import DecisionResult, FarmState, open_pinned, save_metadata
 from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow
-from flamenco_p2p.store.tables import newest_level, open_tables, raise_level, state_hash
+from flamenco_p2p.store.tables import open_tables, state_hash
 from flamenco_p2p.wire.cluster.decisions import encode_batch
 from tests.unit.store.new_tables import create_farm_tables
 
@@ -84,15 +84,13 @@ def hash_at(path: Path) -> tuple[int, bytes]:
 
 
 class FarmOnPaper:
-    """A farm without a manager. `level`: of its tables; None: the newest one."""
+    """A farm without a manager."""
 
-    def __init__(self, path: Path, level: int | None = None) -> None:
+    def __init__(self, path: Path) -> None:
         self.path = path
-        level = level or newest_level()
         if not path.exists():
-            create_farm_tables(path, level)
+            create_farm_tables(path)
         self.state = FarmState(path)
-        raise_level(self.state.db, level)
         self._reader: sqlite3.Connection | None = None
         self.log: list[Entry] = []
         self.events: list[Event] = []

@@ -190,9 +190,9 @@ def _job_status(job: Row, states: list[int], *, active: int, ready: int) -> str:
     running = "active" if job["started"] >= job["requeued"] else "queued"
     cases = [
         ("under-construction", not job["complete"]),
-        ("canceled", job["desired"] == "canceled" and "of_set" in job),  # a column of level 15
+        ("canceled", job["desired"] == "canceled"),
         ("completed", all(state == DONE for state in states)),
-        ("canceled", job["binned"] or job["desired"] == "canceled"),
+        ("canceled", job["binned"]),
         ("failed", job["given_up"] >= job["since"]),
         ("failed" if failed else "canceled", not active and not ready),
         (by_desired[job["desired"]], job["desired"] == "paused"),

@@ -18,7 +18,6 @@ from flamenco_p2p.farm.job_decisions import (
     RequeueLostResults,
 )
 from flamenco_p2p.farm.jobs import SetMember
-from flamenco_p2p.farm.levels import LAST_WRITE_WINS, LATEST_REQUESTS
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.raft.types import Entry
 from flamenco_p2p.rules.lock import locking
@@ -29,7 +28,6 @@ from tests.unit.store.in_memory_farm import FarmOnPaper, hash_at
 from tests.unit.store.new_tables import create_farm_tables
 from tests.unit.store.random_history import LARGEST_NUMBER, WORDS, RandomHistory
 
-OLDER_LEVEL = 7
 MOVES = 300
 SEEDS = range(4)
 
@@ -50,12 +48,11 @@ def apply_moves(farm: FarmOnPaper, rng: Random, count: int) -> None:
 
 def whole_history(folder: Path, rng: Random) -> Branch:
     """Return a farm that has had all kinds of decisions."""
-    empty = FarmOnPaper(folder / "empty.db", OLDER_LEVEL)
+    empty = FarmOnPaper(folder / "empty.db")
     farm, other = Branch(empty, 1), Branch(empty, 2)
     empty.branches.clear()  # they outlive it
     empty.close()
     apply_moves(farm, rng, MOVES // 4)
-    farm.decide(d.RaiseLevel(level=LAST_WRITE_WINS))
     farm.decide(d.AddTrustedNetwork(fingerprint="home"))
     apply_moves(farm, rng, MOVES // 2)
     apply_moves(other, rng, MOVES // 4)
@@ -71,7 +68,7 @@ def whole_history(folder: Path, rng: Random) -> Branch:
     farm.decide(d.ChangeAccess(rows=locking("lock", {}), deed="locked"))
     farm.decide(d.AcceptFarmMerge(farm=farm.fresh(), name="other"))
     apply_moves(farm, rng, MOVES // 4)
-    farm.decide(d.RaiseLevel(level=LATEST_REQUESTS))
+    farm.decide(d.RaiseLevel(level=19))
     job = farm.job(in_set=SetMember(id="set", name="chair", size=2))
     farm.decide(NoteSetRequest(set="set", status=JobStatus.PAUSED))
     farm.decide(FollowRequests(job=job))

@@ -1,4 +1,4 @@
-"""A job's count of frames, with the shipped job types, at every level and after merges."""
+"""A job's count of frames, with the shipped job types, and after merges."""
 
 import random
 from contextlib import closing
@@ -7,21 +7,18 @@ import msgspec
 import pytest
 
 from flamenco_p2p.compiler.script_runner import Engine, pack_pages
-from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.holds import HoldFinding, HoldReport
 from flamenco_p2p.farm.jobs import FrameCount
-from flamenco_p2p.farm.levels import ROLES
 from flamenco_p2p.farm.statuses import JobStatus, TaskState
 from flamenco_p2p.manager.jobs.rerendering import decode_tasks
 from flamenco_p2p.rules.frames.blender_arguments import render_commands_of_task
 from flamenco_p2p.rules.frames.frame_ranges import format_frames
 from flamenco_p2p.rules.jobs import rerendering
-from flamenco_p2p.store.rows import JobRow, level_of
-from flamenco_p2p.store.task_roles import page_at
+from flamenco_p2p.store.rows import JobRow
 from tests.unit.jobtypes.in_this_process import LIMITS, MODULES, request, shipped
-from tests.unit.store.branches import Branch, replicated_rows
+from tests.unit.store.branches import Branch
 from tests.unit.store.in_memory_farm import FarmOnPaper
 
 SHOT = {"blendfile": "/a.blend", "format": "PNG", "render_output_path": "{outputs}/######"}
@@ -42,7 +39,7 @@ def submit(farm, job_type="simple-blender-render", **settings):
 def add_job(farm, pages, **spec):
     job = farm.begun_job(**spec)
     for number, page in enumerate(pages, 1):
-        farm.decide(jd.AddTasks(job=job, slice=number, payload=page_at(level(farm), page)))
+        farm.decide(jd.AddTasks(job=job, slice=number, payload=page))
     farm.decide(jd.CompleteJob(job=job, task_count=len(decode_tasks(pages))))
     return job
 
@@ -51,10 +48,6 @@ def job_of(farm, *tasks):
     """`tasks`: each its name, and perhaps its role and frames."""
     rows = [(no, name, "blender", 50, 1, b"[]", *more) for no, (name, *more) in enumerate(tasks, 1)]
     return add_job(farm, [msgspec.msgpack.encode((rows, []))], type="of-a-studio")
-
-
-def level(farm):
-    return level_of(farm.state.db)
 
 
 def count(farm, job):
@@ -76,7 +69,7 @@ def render_again(farm, job, frames, rng):
     first = rerendering.first_task_number(rng.randbytes(8), tasks, {})
     plan = rerendering.plan_rerender(tasks, {one.name for one in others}, existing, first)
     (page,) = plan.pages
-    payload = page_at(level(farm), msgspec.msgpack.encode(page))
+    payload = msgspec.msgpack.encode(page)
     again = {"again": plan.requeued, "epoch": record.epoch + 1, "activity": ""}
     farm.decide(jd.ExtendJob(job=job, payload=payload, **again))
 
@@ -113,7 +106,7 @@ def random_job(farm, rng):
 @pytest.mark.parametrize("seed", range(16))
 def test_the_count_equals_the_frames_that_exist(tmp_path, seed):
     rng = random.Random(seed)
-    with closing(FarmOnPaper(tmp_path / "farm.db", rng.choice((ROLES - 1, ROLES)))) as trunk:
+    with closing(FarmOnPaper(tmp_path / "farm.db")) as trunk:
         job, worker, files = random_job(trunk, rng), trunk.worker(), set()
         for _ in range(rng.randrange(8)):
             files |= render(trunk, job, worker, rng, most=1)
@@ -128,18 +121,10 @@ def test_the_count_equals_the_frames_that_exist(tmp_path, seed):
                 assert count(farm, job).done <= len(files)
             merged = count(anna.join(bert, anna.known), job)
             assert merged == count(bert.join(anna, anna.known), job)
-            anna.decide(d.RaiseLevel(level=ROLES))
-            assert count(anna, job) == merged
             files |= render(bert, job, worker, rng, finding=HoldFinding.NONE)
             assert bert.job_status(job) is JobStatus.COMPLETED
             assert count(bert, job).done == count(bert, job).total == len(files)
             assert count(anna.join(bert, anna.known), job) == count(bert, job)
-
-
-@pytest.fixture(params=[9, ROLES])
-def farm(request, tmp_path):
-    with closing(FarmOnPaper(tmp_path / "farm.db", request.param)) as farm:
-        yield farm
 
 
 def test_a_frame_of_a_failed_chunk_counts_once_when_it_is_rendered_alone(farm):
@@ -185,30 +170,11 @@ def test_a_job_that_does_several_things_with_each_frame_counts_no_frames(farm):
     assert count(farm, twice) == count(farm, mostly_other) == FrameCount()
 
 
-def test_the_raise_stores_what_a_farm_of_that_level_would_have(tmp_path):
-    with (
-        closing(FarmOnPaper(tmp_path / "old.db", ROLES - 1)) as old,
-        closing(FarmOnPaper(tmp_path / "new.db", ROLES)) as new,
-    ):
-        for farm in (old, new):
-            job = submit(farm, test_first=True, test_percentage=25)
-            farm.render(job, 1, 5, worker=farm.worker())
-        old.decide(d.RaiseLevel(level=ROLES))
-        assert replicated_rows(old) == replicated_rows(new)
-
-
-@pytest.mark.parametrize(("frames", "expected_level"), [("3", 12), ("4-9", ROLES)])
-def test_a_merge_only_raises_the_level_for_what_cannot_be_derived(tmp_path, frames, expected_level):
-    with (
-        closing(FarmOnPaper(tmp_path / "farm.db", 12)) as trunk,
-        closing(Branch(trunk, 1)) as lower,
-        closing(Branch(trunk, 2)) as higher,
-    ):
-        higher.decide(d.RaiseLevel(level=ROLES))
-        job = job_of(higher, ("render-3", "frame", frames))
-        assert level(lower.join(higher, 0)) == expected_level
-        assert lower.task_row(job, 1).frames == frames
-        assert count(lower, job) == count(higher, job)
+def test_a_merge_brings_the_declared_frames_of_a_task(farm):
+    anna, bert = Branch(farm, 1), Branch(farm, 2)
+    job = job_of(bert, ("render-3", "frame", "4-9"))
+    assert anna.join(bert, 0).task_row(job, 1).frames == "4-9"
+    assert count(anna, job) == count(bert, job)
 
 
 def test_neither_a_record_nor_a_completion_reads_all_tasks(tmp_path):

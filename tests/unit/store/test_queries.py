@@ -10,7 +10,7 @@ import pytest
 from flamenco_p2p.store import database
 from flamenco_p2p.store.database import open_database, queries
 from flamenco_p2p.store.local import output_folders
-from flamenco_p2p.store.tables import newest_level, open_tables, raise_level
+from flamenco_p2p.store.tables import open_tables
 
 # Those for the database of Flamenco's manager run in the tests of `import` and `export`.
 NOUNS = sorted({path.stem for path in (database.HERE / "sql").glob("*.sql")} - {"flamenco"})
@@ -29,12 +29,10 @@ SCANS_ALLOWED = {
     "history.merged_lately": "once for a new manager, within an hour of a merge",
     "reads.submitters": "the newest thousand jobs, when a node starts",
     "lists.shot_versions": "all jobs, once when the farm's data is loaded",
-    "lists.counted_shot_versions": "as above",
     "reads.newest_settings": "the newest thousand jobs, when one is submitted",
     "log.extent": "once, when a node starts",
     "merge.arriving_jobs": "only while a newcomer sends its rows",
     "lists.jobs": "each job may match; there are thousands, not millions",
-    "lists.notes": "as above, when a person searches",
     "lists.count_jobs": "as above",
     "lists.updated_jobs": "as above",
     "lists.deleted_before": "as above",
@@ -143,7 +141,6 @@ def databases(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, sq
     opened = {kind: open_database(folder / f"{kind}.db", kind, durable=False) for kind in ELSEWHERE}
     output_folders._prepare_folders(opened["homes"])
     opened["farm"] = open_tables(folder / "farm.db")
-    raise_level(opened["farm"], newest_level())
     yield opened
     for db in opened.values():
         db.close()

@@ -9,8 +9,7 @@ from hypothesis import given, settings
 
 from flamenco_p2p.store import tables as module
 from flamenco_p2p.store.farm_state import FarmState, open_pinned
-from flamenco_p2p.store.rows import level_of
-from flamenco_p2p.store.tables import hashes_conflict, raise_level, state_hash
+from flamenco_p2p.store.tables import state_hash
 from tests.unit.store.in_memory_farm import FarmOnPaper, hash_at
 from tests.unit.store.random_history import MOVES, Move, RandomHistory
 from tests.unit.store.test_random_history import apply_moves, farm_with_history
@@ -46,7 +45,6 @@ def test_members_that_applied_the_same_entries_have_the_same_hash(moves: list[Mo
         apply_moves(farm, history, moves)
         other_path = farm.path.with_name("other.db")
         with closing(FarmState(other_path)) as other:
-            raise_level(other.db, level_of(farm.state.db))
             for start in range(0, len(farm.log), 7):
                 other.apply(farm.log[start : start + 7])
             assert hash_at(other_path) == hash_at(farm.path)
@@ -135,19 +133,6 @@ def test_the_database_of_a_stopped_farm_can_be_hashed(filled_farm: FarmOnPaper) 
     assert hash_at(filled_farm.path) == expected
     filled_farm.reopen()
     assert hash_at(filled_farm.path) == expected
-
-
-def test_only_hashes_of_the_same_columns_can_conflict(
-    filled_farm: FarmOnPaper,
-) -> None:
-    before = state_hash(filled_farm.state.db)
-    filled_farm.job()
-    other_rows = state_hash(filled_farm.state.db)
-    filled_farm.state.db.execute("ALTER TABLE nodes ADD COLUMN colour TEXT")
-    other_columns = state_hash(filled_farm.state.db)
-    assert hashes_conflict(before, other_rows)
-    assert not hashes_conflict(before, before)
-    assert not hashes_conflict(other_rows, other_columns)
 
 
 def test_hashing_can_be_stopped_between_rows(filled_farm: FarmOnPaper) -> None:

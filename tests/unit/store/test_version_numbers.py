@@ -3,10 +3,7 @@
 from contextlib import closing
 
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.levels import VERSION_NUMBERS
-from flamenco_p2p.store.tables import raise_level
 from tests.unit.store.branches import Branch, replicated_rows
-from tests.unit.store.in_memory_farm import FarmOnPaper
 
 
 def numbers(farm, *jobs):
@@ -48,16 +45,6 @@ def test_a_submission_that_never_completes_takes_no_number(farm):
     first = farm.job()
     farm.begun_job()
     assert numbers(farm, first, farm.job()) == [1, 2]
-
-
-def test_jobs_keep_the_numbers_that_they_show_at_the_update(tmp_path):
-    with closing(FarmOnPaper(tmp_path / "farm.db", VERSION_NUMBERS - 1)) as farm:
-        removed, first, second = (farm.job() for _ in range(3))
-        only = farm.job(name="Spring")
-        remove(farm, removed)
-        raise_level(farm.state.db, VERSION_NUMBERS)
-        farm.reopen()
-        assert numbers(farm, first, second, only, farm.job()) == [1, 2, 0, 3]
 
 
 def test_both_parts_of_a_split_farm_keep_their_numbers(farm):

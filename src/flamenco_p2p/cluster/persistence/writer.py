@@ -36,7 +36,6 @@ from flamenco_p2p.store.payloads import collect_changes, record_in
 from flamenco_p2p.store.quarantine import prune
 from flamenco_p2p.store.raft_log import RaftLog
 from flamenco_p2p.store.reads.farm import ReaderLock
-from flamenco_p2p.store.rows import level_of
 from flamenco_p2p.store.snapshots import FARM_DB, DamagedDatabase, install_snapshot, is_in_lineage
 from flamenco_p2p.store.tables import state_hash
 
@@ -93,7 +92,6 @@ class DatabaseWriter:
             lambda index, hash_: self.report(WriteResult(state_hash=(index, hash_))),
         )
         self._is_open = False
-        self.level = 0  # The version of the tables; the event loop reads it.
         self.reserve = DiskReserve(self.folder)
 
     def open(self, member_id: MemberId) -> recovery.RecoveredState:
@@ -113,7 +111,6 @@ class DatabaseWriter:
             ) from error
         self._log, self._state = opened.files
         self._is_open = True
-        self.level = level_of(self._state.db)
         self._checkpoint_if_due(ENTRIES_PER_CHECKPOINT, 0)
         self.reserve.fill()
         prune(self.folder, clock.now_ms() / 1000)
@@ -208,7 +205,6 @@ class DatabaseWriter:
             result.events += events
             result.last_hlc = self._state.last_hlc
             if not self._state.hash_requested:
-                self.level = level_of(self._state.db)
                 return result
             self._state_hasher.start()
 
@@ -315,7 +311,6 @@ class DatabaseWriter:
         with self._tables_closed():
             self._retry_while_full(install)
             state = self._state = self._retry_while_full(lambda: FarmState(self.folder / FARM_DB))
-        self.level = level_of(state.db)
         self.compaction.newest_snapshot = None
         prune(self.folder, clock.now_ms() / 1000)
         answers: list[WriterAnswer] = [e.Persisted(request.token), e.LogCompacted(self._log.first)]

@@ -21,7 +21,6 @@ from flamenco_p2p.farm.events import StateHashAgreed
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft.effects import MemberRole
 from flamenco_p2p.raft.types import node_id_of
-from flamenco_p2p.store.tables import hashes_conflict
 from flamenco_p2p.wire.cluster.peer_protocol import StateHash
 
 log = logging.getLogger(__name__)
@@ -82,7 +81,7 @@ class ConsistencyCheck:
         agreed_hash = self._agreed_hash
         if agreed_hash is None or agreed_hash.index != self._own_hash.index:
             return
-        if hashes_conflict(agreed_hash.hash, self._own_hash.hash):
+        if agreed_hash.hash != self._own_hash.hash:
             self._report_mismatch()
         else:
             self.problem = ""
@@ -147,7 +146,7 @@ class ConsistencyCheck:
         if self._own_hash.index != index:
             return  # The rows could not be hashed in time, or were replaced meanwhile.
         others = self._hashes_at(index).values()
-        if hashes_conflict(reference_hash(self._own_hash.hash, others), self._own_hash.hash):
+        if reference_hash(self._own_hash.hash, others) != self._own_hash.hash:
             self._report_mismatch()
         else:
             await self.replica.propose(CheckConsistency(index=index, hash=self._own_hash.hash))
@@ -170,11 +169,8 @@ class ConsistencyCheck:
 
 
 def reference_hash(own: bytes, others: Iterable[bytes]) -> bytes:
-    """Return the hash that counts as right: the most frequent one, or `own` in a tie.
-
-    Hashes that cannot be compared with `own` are ignored.
-    """
-    counts = Counter(hash_ for hash_ in others if hash_ == own or hashes_conflict(hash_, own))
+    """Return the hash that counts as right: the most frequent one, or `own` in a tie."""
+    counts = Counter(others)
     counts[own] += 1
     best, count = counts.most_common(1)[0]
     return best if count > counts[own] else own

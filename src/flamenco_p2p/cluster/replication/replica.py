@@ -12,7 +12,6 @@ from itertools import count, takewhile
 from pathlib import Path
 from typing import Protocol, assert_never
 
-from msgspec import structs
 from msgspec.structs import replace
 
 from flamenco_p2p import clock
@@ -23,14 +22,13 @@ from flamenco_p2p.common.errors import FarmError, InternalError, NotManager, Pro
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.decisions import AnyDecision, Applied, Envelope, MergeRows
 from flamenco_p2p.farm.ids import NodeId, RequestId
-from flamenco_p2p.farm.job_decisions import AddTasks, BeginJob, ExtendJob
+from flamenco_p2p.farm.job_decisions import BeginJob
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.core import Core
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import GenerationId, MemberId, SnapshotMetadata, node_id_of
-from flamenco_p2p.store import released, task_roles
-from flamenco_p2p.store.payloads import clamp_timestamps, latest_hlc, raises_level
+from flamenco_p2p.store.payloads import clamp_timestamps, latest_hlc
 from flamenco_p2p.store.reads.farm import FarmReads, ReaderLock
 from flamenco_p2p.wire.cluster.decisions import encode_batch
 
@@ -149,10 +147,6 @@ class Replica:
         Raises `NotManager` on a node that does not manage.
         """
         # Nothing may be awaited here, or later proposals would overtake this one.
-        decision = released.write_decision(decision, self._writer.level)
-        if isinstance(decision, AddTasks | ExtendJob):
-            page = task_roles.page_at(self._writer.level, decision.payload)
-            decision = structs.replace(decision, payload=page)
         if self._broken is not None:
             raise self._broken
         if self.disk_full:
@@ -358,9 +352,6 @@ class Replica:
                 if not await self.wait_caught_up():
                     return
                 rows = await self.reads.own_jobs_only(rows, request.source)
-            if rows and raises_level(rows, self._writer.level) and not await self.may_raise_level():
-                log.info("the rows of another generation wait for the end of the update")
-                return
             if rows:
                 rows = clamp_timestamps(rows, (clock.now_ms() + MAX_CLOCK_AHEAD_MS) << 16)
                 self._clock.observe(latest_hlc(rows))

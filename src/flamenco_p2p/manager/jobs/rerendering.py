@@ -22,7 +22,7 @@ from flamenco_p2p.farm.ids import JobId, RequestId, TaskKey
 from flamenco_p2p.farm.job_decisions import ExtendJob
 from flamenco_p2p.farm.jobs import Job
 from flamenco_p2p.farm.statuses import JobStatus
-from flamenco_p2p.farm.tasks import PackedTask
+from flamenco_p2p.farm.tasks import PackedTask, unpack_tasks
 from flamenco_p2p.manager.context import ManagerPart, find_job
 from flamenco_p2p.manager.jobs.control import resume_for_test
 from flamenco_p2p.manager.jobs.submission import compile_request
@@ -30,7 +30,6 @@ from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, listed_frames, parse_frames
 from flamenco_p2p.rules.jobs import rerendering as rules
 from flamenco_p2p.rules.jobs.approval import is_in_review
-from flamenco_p2p.store.task_roles import unpack_tasks
 
 FRAMES: Final = "frames"
 MAX_TASKS: Final = 10_000

@@ -344,7 +344,7 @@ class SecondAttempts(ManagerPart):
                     attempt=second.attempt, started_ms=second.started_ms,
                     epoch=job.epoch + 1 if second.doubtful else second.epoch,
                     files=second.files, why="", notice=why, activity=message_of(second.result),
-                    completion=completion, heard_ms=heard_ms or UNSET, blocked=blocked,
+                    completion=completion, heard_ms=heard_ms, blocked=blocked,
                 )
             )  # fmt: skip
         except FarmError as error:

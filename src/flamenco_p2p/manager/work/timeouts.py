@@ -6,7 +6,7 @@ This module also lists the running tasks, beginning with those that look stuck.
 import logging
 from dataclasses import dataclass
 
-from msgspec import UNSET, structs
+from msgspec import structs
 
 from flamenco_p2p.common.errors import FarmError, Unknown
 from flamenco_p2p.common.notices import Notice
@@ -145,7 +145,7 @@ class TaskTimeouts(ManagerPart):
             if activity:
                 decision = HandBackTasks(
                     worker=lease.worker, attempt=lease.attempt, activity=activity,
-                    heard_ms=self._live_state.absent_since_ms.get(lease.worker, UNSET),
+                    heard_ms=self._live_state.absent_since_ms.get(lease.worker, 0),
                 )  # fmt: skip
                 await self._proposer.propose(decision)
 

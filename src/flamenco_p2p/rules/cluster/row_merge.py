@@ -72,14 +72,6 @@ def merge_attempt_end(a: Row, b: Row) -> Row:
     return min(a, b, key=lambda row: (_REPORTED.get(row["outcome"], 2), _nulls_last(row)))
 
 
-def merge_attempt_end_by_time(a: Row, b: Row) -> Row:
-    """Merge how an attempt has ended: a completion wins, and otherwise the first end.
-
-    This replaces `merge_attempt_end` on farms whose tables are older than the level `EARLIER_END`.
-    """
-    return min(a, b, key=lambda row: (row["outcome"] != AttemptOutcome.COMPLETED, _nulls_last(row)))
-
-
 def merge_output(a: Row, b: Row) -> Row:
     """Merge a task's result: keep the first attempt since the task was last requeued."""
     return greatest(a, b) if a["epoch"] != b["epoch"] else smallest(a, b)

@@ -15,9 +15,8 @@ The column `status` only caches the result.
     yes       none assigned since (re)queued   active    -         queued
     yes       -                                active    -         active
 
-`may_complete` puts completed before canceled; it holds for a deleted job, and in a farm with older
-members. A job is given up, in its present epoch, by people, or by the manager when its scene cannot
-be rendered. While older members take part, it is also given up when 10 % of its tasks have failed.
+`may_complete` puts completed before canceled; it holds for a deleted job. A job is given up, in its
+present epoch, by people, or by the manager when its scene cannot be rendered.
 Requeueing begins a new epoch, and so gives the job another chance. `cancel-requested` and
 `requeueing` are requests, not states: one decision carries out each of them.
 """
@@ -41,8 +40,6 @@ from flamenco_p2p.farm.statuses import (
 )
 from flamenco_p2p.farm.workers import Worker
 
-FAILED_PERCENT = 10
-
 SCHEDULABLE = frozenset({JobStatus.QUEUED, JobStatus.ACTIVE})
 ENDED_STATUSES = frozenset({JobStatus.COMPLETED, JobStatus.FAILED, JobStatus.CANCELED})
 
@@ -53,11 +50,6 @@ FINAL_STATUSES = {
 }
 
 UNAVAILABLE = frozenset({WorkerStatus.NEW, WorkerStatus.OFFLINE, WorkerStatus.ERROR})
-
-
-def too_many_failed(tally: Tally) -> bool:
-    """Return whether so many tasks have failed that another failure ends the job."""
-    return tally.total > 0 and tally.failed * 100 // tally.total >= FAILED_PERCENT
 
 
 def job_status(

@@ -3,25 +3,23 @@
 import hashlib
 from collections.abc import Mapping
 
-from msgspec import UNSET, structs
+from msgspec import structs
 
-from flamenco_p2p.common.errors import Conflict, ProgramTooOld, Refused, Unfitting, Unknown
+from flamenco_p2p.common.errors import Conflict, Refused, Unfitting, Unknown
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import events
 from flamenco_p2p.farm.hooks import PROGRESS_PREFIX
 from flamenco_p2p.farm.ids import TagId
-from flamenco_p2p.farm.levels import DEVICE_NEEDS
 from flamenco_p2p.farm.statuses import WorkerStatus
-from flamenco_p2p.farm.workers import InstalledBlender, StatusRequest, Tag
+from flamenco_p2p.farm.workers import StatusRequest, Tag
 from flamenco_p2p.rules.journal import MAX_ENTRIES
 from flamenco_p2p.rules.workers import worker_status as rules
-from flamenco_p2p.store import released, schema
+from flamenco_p2p.store import schema
 from flamenco_p2p.store.apply.tasks import return_tasks
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.fields import STAMP
 from flamenco_p2p.store.rows import LoadedRow, WorkerRow
-from flamenco_p2p.store.tables import newest_level, raise_level
 
 FARM, HOOKS = queries("farm"), queries("hooks")
 
@@ -49,12 +47,7 @@ def add_trusted_network(work: UnitOfWork, decision: d.AddTrustedNetwork) -> None
 
 
 def raise_farm_level(work: UnitOfWork, decision: d.RaiseLevel) -> None:
-    if decision.level > newest_level():
-        raise ProgramTooOld("The farm has been taken into use by a newer version of this program.")
-    raise_level(work.db, decision.level)
-    work.forget_rows()  # The migration may have changed the cached rows.
-    work.read_level()
-    work.emit(events.LevelRaised(level=work.level))
+    work.emit(events.LevelRaised(level=decision.level))
 
 
 def check_consistency(work: UnitOfWork, decision: d.CheckConsistency) -> None:
@@ -73,7 +66,7 @@ def change_settings(work: UnitOfWork, decision: d.ChangeSettings) -> None:
     stored = dict(work.db.execute(FARM["settings"]).fetchall())
     _store_settings(work, decision.values)
     before = {key: stored.get(key) for key in decision.values}
-    work.has_effect = work.has_changed(before, decision.values)
+    work.has_effect = before != decision.values
     if work.has_effect:
         work.emit(events.SettingsChanged(values=decision.values))
 
@@ -107,10 +100,8 @@ def forget_requests(work: UnitOfWork, decision: d.ForgetRequests) -> None:
         raise Refused("A request cannot be forgotten before it was made.")
     work.db.execute(FARM["forget_requests"], (decision.before,))
     work.db.execute(FARM["forget_oldest"], (MAX_ENTRIES,))
-    if work.fair_failures:
-        forget = released.query_at(work.level, FARM["forget_temporary"])
-        work.db.execute(forget, (decision.before >> 16,))
-        work.forget_rows()
+    work.db.execute(FARM["forget_temporary"], (decision.before >> 16,))
+    work.forget_rows()
 
 
 def register_worker(work: UnitOfWork, decision: d.RegisterWorker) -> None:
@@ -126,33 +117,20 @@ def sign_on_worker(work: UnitOfWork, decision: d.SignOnWorker) -> None:
     worker.name, worker.address = decision.name, decision.address
     worker.software, worker.task_types = decision.software, decision.task_types
     worker.can_restart = decision.can_restart
-    worker.blenders = tuple(_known_to_all(work, one) for one in decision.blenders)
-    worker.can_fetch, worker.is_temporary = decision.can_fetch, bool(decision.is_temporary)
+    worker.blenders = decision.blenders
+    worker.can_fetch, worker.is_temporary = decision.can_fetch, decision.is_temporary
     worker.node, worker.stamp = decision.node, work.stamp
     worker.set(work.stamp, status=WorkerStatus.STARTING)
     work.save_worker(worker, before)
-
-
-def _known_to_all(work: UnitOfWork, blender: InstalledBlender) -> InstalledBlender:
-    """Return a Blender's description without the details that older members cannot store."""
-    if work.fair_failures or blender.devices is UNSET:
-        return blender
-    devices = structs.replace(blender.devices, missing_features=())
-    return structs.replace(blender, devices=devices if work.level >= DEVICE_NEEDS else UNSET)
 
 
 def set_worker_status(work: UnitOfWork, decision: d.SetWorkerStatus) -> None:
     worker = work.worker(decision.worker)
     before = worker.status
     worker.set(work.stamp, status=decision.status)
-    request = rules.request_after_report(decision.status, worker.request)
-    if decision.status is WorkerStatus.ERROR and not work.last_write_wins:
-        request = None
-    _update_request(work, worker, request)
+    _update_request(work, worker, rules.request_after_report(decision.status, worker.request))
     if rules.loses_tasks(decision.status):
-        return_tasks(
-            work, worker.id, decision.activity, None, decision.heard_ms or 0, decision.notice
-        )
+        return_tasks(work, worker.id, decision.activity, None, decision.heard_ms, decision.notice)
     work.save_worker(worker, before)
 
 
@@ -184,9 +162,8 @@ def request_worker_status(work: UnitOfWork, decision: d.RequestWorkerStatus) -> 
         )
     request = StatusRequest(status=decision.status, is_lazy=decision.is_lazy)
     before = worker.open_request()
-    kept = request if work.last_write_wins else rules.request_after_change(worker.status, request)
-    worker.set_request(kept, work.stamp)
-    work.has_effect = work.has_changed(before, worker.open_request())
+    worker.set_request(request, work.stamp)
+    work.has_effect = before != worker.open_request()
     work.save_worker(worker)
 
 
@@ -208,7 +185,7 @@ def set_worker_tags(work: UnitOfWork, decision: d.SetWorkerTags) -> None:
         {tag for tag in decision.tags if _tag_exists(work, tag)}
         | {tag for tag in worker.tags if not _tag_exists(work, tag)}
     )
-    is_change = work.has_changed(worker.tags, tags)
+    is_change = worker.tags != tags
     worker.set(work.stamp, tags=tags)
     if is_change:
         work.save_worker(worker)
@@ -223,7 +200,7 @@ def _tag_exists(work: UnitOfWork, tag: TagId) -> bool:
 
 def set_sleep_schedule(work: UnitOfWork, decision: d.SetSleepSchedule) -> None:
     worker = work.worker(decision.worker)
-    work.has_effect = work.has_changed(worker.sleep, decision.schedule)
+    work.has_effect = worker.sleep != decision.schedule
     worker.set(work.stamp, sleep=decision.schedule)
     work.save_worker(worker)
 
@@ -237,7 +214,7 @@ def save_tag(work: UnitOfWork, decision: d.SaveTag) -> None:
     texts = {"name": decision.name, "description": decision.description}
     work.insert(schema.Tags, "REPLACE", tag_id=decision.tag, stamp=work.stamp, **texts)
     previous = (stored.name, stored.description) if stored is not None else None
-    work.has_effect = work.has_changed(previous, (decision.name, decision.description))
+    work.has_effect = previous != (decision.name, decision.description)
     if work.has_effect:
         work.emit(events.TagChanged(tag=Tag(id=decision.tag, **texts)))
 

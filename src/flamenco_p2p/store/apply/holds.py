@@ -9,7 +9,6 @@ that no check has confirmed, as their Blender has ended or got no further task.
 from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.holds import HoldFinding
-from flamenco_p2p.farm.levels import KEPT_SCENES
 from flamenco_p2p.rules.frames.holds import first_epoch
 from flamenco_p2p.store.apply import kept, requeueing, tasks
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
@@ -39,10 +38,7 @@ def _requeue_wrong_copies(
     if job.hold_finding is HoldFinding.DIFFERS:
         values = job.id, first_epoch(job.requeued, job.restarted)
         rows = work.db.execute(tasks.TASKS["may_have_shortcuts"], values)
-        why = "Rendered again, as a frame that seemed held had another picture"
-        # All members must store the same sentence, so the new wording waits until all know it.
-        if work.level >= KEPT_SCENES:
-            why = "Rendered again, as a check has found a difference"
+        why = "Rendered again, as a check has found a difference"
         _requeue(work, job, tuple(no for (no,) in rows), why)
     if 0 < job.n_frames <= job.frames_done:
         values = job.id, first_epoch(job.requeued, job.restarted)

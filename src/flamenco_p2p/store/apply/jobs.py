@@ -6,21 +6,20 @@ from collections.abc import Iterable
 from msgspec import structs
 
 from flamenco_p2p.common.errors import Conflict, Unfitting
+from flamenco_p2p.common.notices import said
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm import stamps
-from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
+from flamenco_p2p.farm.activity import Cause, worded
+from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.events import JobRemoved
 from flamenco_p2p.farm.files import ReplicaState
 from flamenco_p2p.farm.ids import JobId, TaskKey
-from flamenco_p2p.farm.jobs import FIRST_EPOCH, JobEdit
-from flamenco_p2p.farm.levels import LATEST_REQUESTS, OVERRIDES, ROLES, TYPED_FIELDS
+from flamenco_p2p.farm.jobs import FIRST_EPOCH
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
-from flamenco_p2p.farm.tasks import PackedTask
+from flamenco_p2p.farm.tasks import PackedTask, unpack_tasks
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs
 from flamenco_p2p.rules.jobs.task_roles import derive_role
-from flamenco_p2p.rules.released_sentences import SENTENCES
-from flamenco_p2p.store import released, schema
+from flamenco_p2p.store import schema
 from flamenco_p2p.store.apply import kept
 from flamenco_p2p.store.apply.requests import follow_set
 from flamenco_p2p.store.apply.tasks import record_input_location, set_block
@@ -30,14 +29,13 @@ from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.fields import insert_sql, layout
 from flamenco_p2p.store.rows import JobRow
 from flamenco_p2p.store.schema import JOB_TABLES, MERGE_IN_PROGRESS
-from flamenco_p2p.store.task_roles import unpack_tasks
 
 JOBS, TASKS = queries("jobs"), queries("tasks")
 
 _SERIES = re.compile(r"[0-9]{1,4}\.[0-9]{1,4}")
 _INSERTED = (
     "job_id", "task_no", "mod", "name", "type", "priority", "steps", "since", "epoch", "updated_ms",
-    "before", "unmet", "ready",
+    "before", "unmet", "ready", "role", "frames",
 )  # fmt: skip
 
 
@@ -54,34 +52,23 @@ def begin_job(work: UnitOfWork, decision: jd.BeginJob) -> None:
             return
         _refuse_during_merge(job)
         _drop_rows(work, decision.job)
-    spec = structs.replace(decision.spec, device=_storable(work, decision.spec.device))
-    registers = ["desired", "priority", "worker_tag"]
-    if work.level >= OVERRIDES:
-        registers.append("overrides")
-    else:  # Older members cannot store device needs, overrides or warnings.
-        spec = structs.replace(spec, device=NO_DEVICE_NEED, overrides={}, warnings=())
+    spec = structs.replace(decision.spec, device=_storable(decision.spec.device))
+    registers = ("desired", "priority", "worker_tag", "overrides")
     created_ms = decision.created_ms or work.now_ms
     stamped = {f"{name}_stamp": work.stamp for name in registers}
     # The desired state of a job in a set gets the earliest possible stamp. So a request to pause or
     # cancel the set also applies to a job that is submitted after that request.
-    if spec.in_set and work.level >= LATEST_REQUESTS:
+    if spec.in_set:
         stamped["desired_stamp"] = bytes(stamps.LENGTH)
     work.insert(
         JobRow, id=decision.job, created_ms=created_ms, updated_ms=created_ms,
         chosen_blender=None if spec.blender is None else spec.blender.chosen,
         **structs.asdict(spec), **stamped,
     )  # fmt: skip
-    if work.level < TYPED_FIELDS:
-        released.save_needs(work.db, decision.job, spec)
 
 
-def _storable(work: UnitOfWork, device: DeviceNeed) -> DeviceNeed:
-    """Return a job's hardware needs without the features that the tables cannot store.
-
-    Malformed names are dropped, and all features if older members would not know them.
-    """
-    if not work.fair_failures:
-        return structs.replace(device, features=(), secondary=(), unfit=())
+def _storable(device: DeviceNeed) -> DeviceNeed:
+    """Return a job's hardware needs without malformed names of features and series."""
 
     def identifiers(features: tuple[str, ...]) -> tuple[str, ...]:
         return tuple(sorted({one for one in features if one.isascii() and one.isidentifier()}))
@@ -142,22 +129,19 @@ def insert_tasks(
     work: UnitOfWork, job: JobRow, tasks: Iterable[tuple[PackedTask, int]], epoch: int = FIRST_EPOCH
 ) -> None:
     """Insert new tasks. Each comes with the number of tasks on which it depends."""
-    rows, commands, has_roles = [], [], work.level >= ROLES
+    rows, commands = [], []
     for task, before in tasks:
-        row: tuple[object, ...] = (
+        declared = task.role and (task.role, task.frames)
+        role, frames = declared or derive_role(job.type, task.name, task.commands)
+        rows.append((
             job.id, task.no, work.mod, task.name, task.type, task.priority, task.steps, epoch,
-            epoch, work.now_ms, before, before, before == 0,
-        )  # fmt: skip
-        if has_roles:
-            declared = task.role and (task.role, task.frames)
-            row += declared or derive_role(job.type, task.name, task.commands)
-        rows.append(row)
+            epoch, work.now_ms, before, before, before == 0, role, frames,
+        ))  # fmt: skip
         commands.append((job.id, task.no, work.mod, task.commands))
         job.steps_total += task.steps
         job.n_ready += before == 0
     job.n_total += len(rows)
-    columns = (*_INSERTED, "role", "frames") if has_roles else _INSERTED
-    work.db.executemany(insert_sql(layout(schema.Tasks, work.level), columns), rows)
+    work.db.executemany(insert_sql(layout(schema.Tasks), _INSERTED), rows)
     work.db.executemany(TASKS["insert_commands"], commands)
 
 
@@ -208,11 +192,10 @@ def _drop_rows(work: UnitOfWork, job: JobId) -> None:
 def request_deletion(work: UnitOfWork, decision: jd.RequestDeletion) -> None:
     """Mark a job for deletion, so that no more tasks are assigned. The manager removes it later."""
     job = work.job(decision.job)
-    if job.delete_requested_ms is not None and work.last_write_wins:
+    if job.delete_requested_ms is not None:
         work.record_unchanged(job)
         return
-    if job.delete_requested_ms is None:
-        job.delete_requested_ms = work.now_ms
+    job.delete_requested_ms = work.now_ms
     work.mark_changed(job, refresh_tasks=True)
 
 
@@ -221,8 +204,6 @@ def set_deleted(work: UnitOfWork, decision: jd.SetDeleted) -> None:
     if job.delete_requested_ms is not None:
         raise Conflict("The job is being deleted for good.", remedy="Submit it again.")
     is_change = job.deleted is not decision.deleted
-    if not is_change and not work.last_write_wins:
-        return
     job.set(work.stamp, deleted=decision.deleted)
     if is_change:
         work.mark_changed(job, refresh_tasks=True)
@@ -237,16 +218,16 @@ def set_desired(work: UnitOfWork, decision: jd.SetDesiredState) -> None:
     job = work.job(decision.job)
     if job.status is JobStatus.COMPLETED:
         raise Unfitting("The job has just completed.", remedy="Requeue it to render it again.")
-    is_change = work.has_changed(job.desired, decision.desired)
+    is_change = job.desired is not decision.desired
     stamp = work.derived_stamp(job.stamp_of("desired")) if decision.by_itself else work.stamp
     job.set(stamp, desired=decision.desired)
     wanted = job.desired is DesiredState.ACTIVE and job.status is not JobStatus.FAILED
-    if wanted and not decision.by_itself and work.last_write_wins:
+    if wanted and not decision.by_itself:
         # Dating the request to run makes it win, when the parts of a split farm merge, over an
         # earlier failure in the other part.
         job.since = max(job.since, work.place_ms)
     if is_change:
-        job.set_activity(decision.activity, decision.cause)
+        job.set_activity(worded(decision.activity, decision.cause), decision.cause)
     work.save_job(job, is_change=is_change, refresh_tasks=True)
 
 
@@ -257,13 +238,7 @@ def set_priority(work: UnitOfWork, decision: jd.SetPriority) -> None:
 
 
 def edit_job(work: UnitOfWork, decision: jd.EditJob) -> None:
-    if work.level < level_for(decision.edit):
-        raise Conflict("The farm cannot store this yet.", remedy="Update all its machines.")
     _set_registers(work, work.job(decision.job), work.stamp, **decision.edit.values)
-
-
-def level_for(edit: JobEdit) -> int:
-    return max([TYPED_FIELDS, *(JobRow.FIELDS[name].level for name in edit.values)])
 
 
 def set_job_tag(work: UnitOfWork, decision: jd.SetJobTag) -> None:
@@ -281,7 +256,7 @@ def set_outlook(work: UnitOfWork, decision: jd.SetOutlook) -> None:
 
 
 def _set_registers(work: UnitOfWork, job: JobRow, stamp: bytes, **values: object) -> None:
-    is_change = job.set(stamp, **values) or not work.last_write_wins
+    is_change = job.set(stamp, **values)
     work.save_job(job, is_change=is_change, refresh_tasks="worker_tag" in values)
 
 
@@ -294,8 +269,8 @@ def set_conditions(work: UnitOfWork, decision: jd.SetConditions) -> None:
 
 def add_device_need(work: UnitOfWork, decision: jd.AddDeviceNeed) -> None:
     job = work.job(decision.job)
-    device = join_device_needs(job.device, _storable(work, decision.device))
-    if is_change := work.has_changed(job.device, device):
+    device = join_device_needs(job.device, _storable(decision.device))
+    if is_change := job.device != device:
         job.device = device
     work.save_job(job, is_change=is_change, refresh_tasks=True)
 
@@ -313,16 +288,18 @@ def fail_job(work: UnitOfWork, decision: jd.FailJob) -> None:
         raise Unfitting("The job has just completed.", remedy="Requeue it to render it again.")
     if decision.epoch < job.epoch:
         raise Conflict("The job has been requeued meanwhile.", remedy="Look again, then retry.")
-    is_change = work.has_changed(job.status, JobStatus.FAILED)
+    is_change = job.status is not JobStatus.FAILED
     work.mark_failed(job)
     if is_change:
-        job.set_activity(decision.activity, decision.cause, decision.notice or None)
+        activity = worded(decision.activity, decision.notice)
+        error = decision.notice or (said(activity) if activity else None)
+        job.set_activity(activity, decision.cause, error)
     work.save_job(job, is_change=is_change, refresh_tasks=True)
 
 
 def clear_block(work: UnitOfWork, decision: jd.ClearBlock) -> None:
     job = work.job(decision.job)
-    is_change = work.has_changed(job.blocks(work.db, decision.worker, decision.task_type), False)
+    is_change = job.blocks(work.db, decision.worker, decision.task_type)
     set_block(work, job, decision.worker, decision.task_type, blocked=False)
     work.save_job(job, is_change=is_change, refresh_tasks=True)
 
@@ -337,5 +314,6 @@ def _pause_waiting_jobs(work: UnitOfWork, removed: JobRow) -> None:
     for (job_id,) in work.db.execute(JOBS["waiting_for"], (removed.id,)).fetchall():
         job = work.job(JobId(job_id))
         job.set(work.derived_stamp(job.stamp_of("desired")), desired=DesiredState.PAUSED)
-        job.set_activity(SENTENCES[Cause.AWAITED_JOB_DELETED], Cause.AWAITED_JOB_DELETED)
+        activity = "Paused, as a job that it waited for was deleted permanently"
+        job.set_activity(activity, Cause.AWAITED_JOB_DELETED)
         work.mark_changed(job, refresh_tasks=True)

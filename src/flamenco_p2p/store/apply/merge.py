@@ -17,15 +17,12 @@ from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.workers import Tag
 from flamenco_p2p.rules.cluster.row_merge import Row
-from flamenco_p2p.rules.jobs.task_roles import derive_role
 from flamenco_p2p.rules.journal import JOB_END_ACTIONS
-from flamenco_p2p.store import released
-from flamenco_p2p.store.apply.farm import raise_farm_level
 from flamenco_p2p.store.apply.jobs import drop_job
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.apply.versions import number_versions, retire_number
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.fields import EARLY_LEVEL, insert_sql, layout, update_sql
+from flamenco_p2p.store.fields import insert_sql, layout, update_sql
 from flamenco_p2p.store.payloads import COMPLETED_JOBS, latest_hlc_in, unpack
 from flamenco_p2p.store.rows import TASK_DEFINITION, TaskRow
 from flamenco_p2p.store.schema import JOB_TABLES, MERGE_IN_PROGRESS, TABLES
@@ -42,25 +39,17 @@ def merge_rows(work: UnitOfWork, decision: d.MergeRows) -> None:
 
     If an earlier payload is missing, the decision is refused without any change, and the transfer
     starts over.
-
-    Rows that need newer columns raise the level of the tables, so that nothing is lost. Members
-    that are too old for that level could not read these rows anyway. The leader does not propose
-    such rows while a machine may still roll back its update.
     """
     if latest_hlc_in(sections := unpack(decision.payload)) > work.hlc:
         # The rows are dated after this decision. Changes that people make next would seem older
         # than these rows, and lose against them in the next merge.
         raise Refused("Rows cannot be merged before they were written.")
-    own_level = max(work.level, EARLY_LEVEL)
-    level = max([own_level, *(section.level for section in sections)])
     tables: dict[str, list[Row]] = defaultdict(list)
     for section in sections:
-        tables[section.table] += section.rows(level)
-    merge = _Merge(work, level)
+        tables[section.table] += section.rows()
+    merge = _Merge(work)
     if not merge.follows_earlier_rows(tables):
         raise Conflict("Rows of another branch of the farm came before those they build on.")
-    if level > own_level:
-        raise_farm_level(work, d.RaiseLevel(level=level))
     # Record when the merge began, so that the next manager can check the merged jobs if the present
     # manager stops before it has done so.
     (before_ms,) = work.db.execute(FARM["get_meta"], ("merged_ms",)).fetchone() or (0,)
@@ -77,10 +66,10 @@ def merge_rows(work: UnitOfWork, decision: d.MergeRows) -> None:
 
 
 class _Merge:
-    """Merges one payload, whose rows have the columns of `level`."""
+    """Merges one payload."""
 
-    def __init__(self, work: UnitOfWork, level: int) -> None:
-        self._work, self._db, self._level = work, work.db, level
+    def __init__(self, work: UnitOfWork) -> None:
+        self._work, self._db = work, work.db
         self._jobs: set[JobId] = set()
         self._removed_jobs: set[JobId] = set()
         # These tasks were added to jobs that are already visible, so they are announced if ready.
@@ -145,8 +134,7 @@ class _Merge:
 
     def _merge_rows(self, table: str, rows: list[Row], **if_new: int) -> list[Row]:
         """Merge received rows into a table; return the rows that are new or have changed."""
-        shape, mod = layout(TABLES[table], self._level), self._work.mod
-        rules = released.merge_rules(table, self._work.level)
+        shape, mod = layout(TABLES[table]), self._work.mod
         values = [column for column in shape.sent if column not in shape.key]
         insert = insert_sql(shape, ("mod", *shape.sent, *if_new))
         update, touch = update_sql(shape, ("mod", *values)), update_sql(shape, ["mod"])
@@ -158,7 +146,7 @@ class _Merge:
                 changed.append(row)
                 continue
             current = dict(zip(shape.sent, stored, strict=True))
-            if (merged := shape.merge(current, row, rules)) == current:
+            if (merged := shape.merge(current, row)) == current:
                 self._db.execute(touch, (mod, *key))
             else:
                 self._db.execute(update, (mod, *[merged[column] for column in values], *key))
@@ -200,13 +188,10 @@ class _Merge:
                 number_versions(self._work, job)
 
     def _merge_tasks(self, rows: list[Row]) -> None:
-        shape = layout(TaskRow, self._level)
+        shape = layout(TaskRow)
         insert, touch = insert_sql(shape, ("mod", "ready", *shape.sent)), update_sql(shape, ["mod"])
         for row in rows:
             job, key = self._work.job(row["job_id"]), _task_of(row)
-            if row.get("role") == "":
-                commands = self._db.execute(TASKS["commands"], key).fetchone() or ()
-                row["role"], row["frames"] = derive_role(job.type, row["name"], *commands)
             if (stored := self._db.execute(shape.select_sent, key).fetchone()) is not None:
                 current = dict(zip(shape.sent, stored, strict=True))
                 if (merged := shape.merge(current, row)) == current:
@@ -226,7 +211,7 @@ class _Merge:
 
     def _change_task(self, task: TaskRow, current: Row, merged: Row) -> None:
         was_done = task.state is TaskState.DONE
-        for column, field in layout(TaskRow, self._level).sent.items():
+        for column, field in layout(TaskRow).sent.items():
             if merged[column] != current[column]:
                 setattr(task, field.name, field.kind.read(merged[column]))
                 if field.name in TASK_DEFINITION:

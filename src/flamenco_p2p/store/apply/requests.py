@@ -1,7 +1,6 @@
 """Applies requests that change a job's state indirectly: to its whole set, or to render frames."""
 
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.levels import LATEST_REQUESTS
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
 from flamenco_p2p.rules.jobs.job_sets import affected_statuses
 from flamenco_p2p.rules.jobs.status import CAUSES, JOB_ACTIONS, initial_state
@@ -44,7 +43,7 @@ def follow_requests(work: UnitOfWork, decision: jd.FollowRequests) -> None:
 
 def follow_set(work: UnitOfWork, member: JobRow, jobs: list[JobRow]) -> None:
     """Apply the last request for `member`'s set to these jobs, unless a job has a later request."""
-    if not member.in_set or work.level < LATEST_REQUESTS:
+    if not member.in_set:
         return
     request = work.db.execute(JOBS["last_request_to_set"], (member.in_set.id,)).fetchone()
     if request is None:

@@ -4,19 +4,13 @@ from collections.abc import Iterable
 
 from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.activity import Cause
+from flamenco_p2p.farm.activity import Cause, worded
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, TaskKey
-from flamenco_p2p.farm.levels import (
-    LATEST_REQUESTS,
-    OUTDATED_RESULTS,
-    RESTARTED_HOLDS,
-    TYPED_FIELDS,
-)
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskState
-from flamenco_p2p.farm.tasks import PackedTask
+from flamenco_p2p.farm.tasks import PackedTask, unpack_tasks
 from flamenco_p2p.rules.jobs.approval import PAUSE
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
-from flamenco_p2p.store import released, schema
+from flamenco_p2p.store import schema
 from flamenco_p2p.store.apply.jobs import insert_tasks
 from flamenco_p2p.store.apply.tasks import (
     begin_attempt,
@@ -28,7 +22,6 @@ from flamenco_p2p.store.apply.tasks import (
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.rows import JobRow, TaskRow
-from flamenco_p2p.store.task_roles import unpack_tasks
 
 TASKS = queries("tasks")
 
@@ -75,10 +68,9 @@ def requeue_job(work: UnitOfWork, decision: jd.RequeueJob) -> None:
 
 
 def _rerun_all(work: UnitOfWork, job: JobRow, epoch: int, activity: str) -> None:
-    since = work.time_or_epoch(epoch)
-    work.db.execute(TASKS["rerun_all"], (work.mod, epoch, activity, work.now_ms, job.id, since))
-    if work.level >= TYPED_FIELDS:
-        work.db.execute(TASKS["end_repeated_test"], (job.id,))
+    values = work.mod, epoch, activity, work.now_ms, job.id, work.place_ms
+    work.db.execute(TASKS["rerun_all"], values)
+    work.db.execute(TASKS["end_repeated_test"], (job.id,))
     (job.n_ready,) = work.db.execute(TASKS["count_ready"], (job.id,)).fetchone()
     job.n_active = job.n_done = job.n_failed = job.n_canceled = job.steps_done = 0
     job.frames_done = job.frames_failed = 0
@@ -86,7 +78,7 @@ def _rerun_all(work: UnitOfWork, job: JobRow, epoch: int, activity: str) -> None
 
 
 def _reset_task(work: UnitOfWork, task: TaskRow, epoch: int) -> None:
-    task.begin_round(work.time_or_epoch(epoch))
+    task.begin_round(work.place_ms)
     task.epoch, task.state, task.done = epoch, TaskState.WAITING, None
     task.lost = task.failed_at = 0
 
@@ -115,7 +107,7 @@ def requeue_tasks(work: UnitOfWork, decision: jd.RequeueTasks) -> None:
     tasks = [work.task(TaskKey(job.id, no)) for no in sorted(set(decision.tasks))]
     _confirm(work, job, decision)
     is_queued = job.status not in ENDED_STATUSES and all(task.is_untried() for task in tasks)
-    if decision.confirms and is_queued and work.last_write_wins:
+    if decision.confirms and is_queued:
         # Another part of a split farm may have ended these tasks, and this request must overrule
         # that.
         for task in tasks:
@@ -134,26 +126,24 @@ def restart_frames(work: UnitOfWork, decision: jd.RestartFrames) -> None:
     job = work.job(decision.job)
     if job.status in ENDED_STATUSES:
         raise Conflict("The job has just ended.", remedy="Look at it again.")
-    sql = released.restart_at(work.level, queries("deadlines")["restarted_frames"])
-    rows = work.db.execute(sql, (job.id,))
+    rows = work.db.execute(queries("deadlines")["restarted_frames"], (job.id,))
     frames = tuple(no for (no,) in rows)
     work.note_overrides(job, decision.overrides)
     job.set(work.stamp, overrides=decision.overrides, outlook=decision.outlook)
     job.set_activity(decision.activity)
     again = jd.RequeueTasks(job=job.id, tasks=frames, epoch=job.epoch + 1, activity=job.activity)
-    if work.level >= RESTARTED_HOLDS:
-        job.restarted = again.epoch
+    job.restarted = again.epoch
     requeue_tasks(work, again)
 
 
 def _confirm(work: UnitOfWork, job: JobRow, decision: jd.RequeueTasks | jd.ExtendJob) -> None:
     """Record that a person has asked for frames, to overrule an earlier cancellation in a merge."""
-    if decision.by_itself and work.level >= LATEST_REQUESTS:
+    if decision.by_itself:
         return
     # A completed job may still be marked as paused, and that would stop the new tasks.
     if job.status is JobStatus.COMPLETED:
         job.set(work.stamp, desired=DesiredState.ACTIVE)
-    elif work.level >= LATEST_REQUESTS:
+    else:
         job.set(work.stamp, confirmed=job.desired)
 
 
@@ -161,6 +151,7 @@ def requeue_with_dependents(
     work: UnitOfWork, job: JobRow, numbers: Iterable[int], decision: jd.RequeueTasks | jd.ExtendJob
 ) -> int:
     """Requeue tasks, and the tasks that have used their results; return how many were requeued."""
+    activity = worded(decision.activity, decision.cause)
     seen: set[int] = set()
     pending = sorted(numbers, reverse=True)
     while pending:
@@ -171,10 +162,10 @@ def requeue_with_dependents(
         task = work.task(TaskKey(job.id, no))
         was_done = task.state is TaskState.DONE
         if task.attempt is not None:
-            work.end_lease(task, AttemptOutcome.CANCELED, decision.activity)
+            work.end_lease(task, AttemptOutcome.CANCELED, activity)
         _reset_task(work, task, decision.epoch)
         task.revision = _next_revision(work, task.type, task.revision)
-        task.set_activity(decision.activity, decision.cause)
+        task.set_activity(activity, decision.cause)
         work.save_task(task)
         if was_done:
             pending.extend(work.hold_dependents(task))
@@ -187,7 +178,7 @@ def _next_revision(work: UnitOfWork, task_type: str, revision: int = 0) -> int:
     It is a time and not a counter, since two parts of a split farm must not reach the same number.
     """
     # A task that only pauses the job has no results that could be outdated.
-    if work.level < OUTDATED_RESULTS or task_type == PAUSE:
+    if task_type == PAUSE:
         return revision
     return max(revision + 1, work.place_ms)
 
@@ -224,7 +215,7 @@ def extend_job(work: UnitOfWork, decision: jd.ExtendJob) -> None:
             work.announce_ready(task_row)
     job.epoch = decision.epoch
     work.begin_round(job)
-    job.set_activity(decision.activity, decision.cause)
+    job.set_activity(worded(decision.activity, decision.cause), decision.cause)
     work.mark_changed(job, refresh_tasks=True)
 
 
@@ -266,18 +257,16 @@ def use_second_attempt(work: UnitOfWork, decision: jd.UseSecondAttempt) -> None:
         return  # An earlier copy of this decision has already stored the attempt.
     require_copied_files(task.job)
     work.worker(decision.worker)
+    why = worded(decision.why, decision.notice)
     if task.state is TaskState.DONE:
         again = jd.RequeueTasks(
-            job=key.job, tasks=(key.no,), epoch=decision.epoch, activity=decision.why,
-            by_itself=True,
-        )  # fmt: skip
+            job=key.job, tasks=(key.no,), epoch=decision.epoch, activity=why, by_itself=True
+        )
         requeue_tasks(work, again)
     elif task.state is not TaskState.WAITING or task.epoch != decision.epoch:
         raise Conflict("The task was requeued or ended meanwhile.")
     elif task.attempt is not None:
-        work.end_lease(
-            task, AttemptOutcome.CANCELED, decision.why, decision.heard_ms or 0, decision.notice
-        )
+        work.end_lease(task, AttemptOutcome.CANCELED, why, decision.heard_ms, decision.notice)
         work.save_task(task)
     begin_attempt(work, work.task(key), decision.attempt, decision.worker, decision.started_ms)
     insert_results(work, task, decision.attempt, decision.files)

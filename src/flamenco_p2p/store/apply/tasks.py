@@ -6,41 +6,23 @@ The manager may have chosen from an outdated view, so every node checks the choi
 from collections.abc import Sequence
 from itertools import compress
 
-from msgspec import UNSET, UnsetType, structs
+from msgspec import structs
 
 from flamenco_p2p.common.errors import Conflict, Refused
 from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm import stamps
-from flamenco_p2p.farm.devices import CPU_ALLOWED
+from flamenco_p2p.farm.activity import worded
+from flamenco_p2p.farm.completion import Completion
 from flamenco_p2p.farm.events import FileLocationChanged, ResultsUndelivered
 from flamenco_p2p.farm.files import JOB_INPUTS, FileLocation, OutputFile, ReplicaState, TaskResult
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, AttemptId, JobId, NodeId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import FIRST_EPOCH, Assignment
-from flamenco_p2p.farm.levels import (
-    CAUSES,
-    DEVICE_NEEDS,
-    FRAME_KEYS,
-    KEPT_SCENES,
-    LATEST_REQUESTS,
-    MEASURED_ATTEMPTS,
-    OUTDATED_BATCHES,
-    OUTDATED_RESULTS,
-    RESUMED_BEFORE_STOPS,
-    SCRIPT_READS,
-    SEVERAL_TASKS,
-    SKIPPED_FRAMES,
-    STRAY_ATTEMPTS,
-    UNDIVIDED_IMAGES,
-    VERDICTS,
-    VIDEO_INPUTS,
-)
 from flamenco_p2p.farm.statuses import AttemptOutcome, TaskState, WorkerStatus
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.farm.verdicts import join_verdicts
 from flamenco_p2p.rules.frames.image_slices import IMAGE_JOB_TYPE, SLICES
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
-from flamenco_p2p.rules.jobs.status import too_many_failed
 from flamenco_p2p.store import schema
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import queries
@@ -62,22 +44,18 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
     worker = work.worker(decision.worker)
     task = work.task(TaskKey(decision.job, decision.task))
     job = task.job
-    may_repeat = decision.again and work.fair_failures
     if task.attempt == decision.attempt and task.worker == decision.worker:
         return _assignment(work, task)
     held = work.db.execute(TASKS["held_by_worker"], (worker.id,)).fetchall()
     attempt = (*task.key, decision.attempt)
-    request, finishes = (
-        worker.open_request(),
-        decision.resumes and work.level >= RESUMED_BEFORE_STOPS,
-    )
+    request = worker.open_request()
     if (
         worker.status is not WorkerStatus.AWAKE
-        or (request is not None and not (finishes and request.is_lazy))
-        or not task.is_assignable(while_paused=finishes)
-        or (task.failed_at and not may_repeat and task.was_failed_by(work.db, worker.id))
+        or (request is not None and not (decision.resumes and request.is_lazy))
+        or not task.is_assignable(while_paused=decision.resumes)
+        or (task.failed_at and not decision.again and task.was_failed_by(work.db, worker.id))
         or job.blocks(work.db, worker.id, task.type)
-        or len(held) >= (decision.at_once if work.level >= SEVERAL_TASKS else 1)
+        or len(held) >= decision.at_once
         or (not decision.resumes and work.db.execute(TASKS["attempt"], attempt).fetchone())
     ):
         raise Conflict("The task cannot be given to this worker any more.")
@@ -106,7 +84,7 @@ def assign_task(work: UnitOfWork, decision: jd.AssignTask) -> Assignment:
 
 
 def _note_if_undivided(work: UnitOfWork, job: JobRow) -> None:
-    if work.level >= UNDIVIDED_IMAGES and job.type == IMAGE_JOB_TYPE:
+    if job.type == IMAGE_JOB_TYPE:
         job.undivided |= not work.db.execute(FILES["has_ranges"], (job.id,)).fetchone()
 
 
@@ -123,7 +101,7 @@ def _start_of_resumed(work: UnitOfWork, task: TaskRow, decision: jd.AssignTask) 
 
 
 def _input_revisions(work: UnitOfWork, task: TaskRow) -> int:
-    if work.level >= OUTDATED_RESULTS and task.before and task.job.epoch > FIRST_EPOCH:
+    if task.before and task.job.epoch > FIRST_EPOCH:
         return int(work.db.execute(TASKS["input_revisions"], task.key).fetchone()[0])
     return 0
 
@@ -131,7 +109,7 @@ def _input_revisions(work: UnitOfWork, task: TaskRow) -> int:
 def begin_attempt(
     work: UnitOfWork, task: TaskRow, attempt: AttemptId, worker: WorkerId, started_ms: int
 ) -> None:
-    is_video = work.level >= VIDEO_INPUTS and task.role in (TaskRole.VIDEO, TaskRole.PREVIEW)
+    is_video = task.role in (TaskRole.VIDEO, TaskRole.PREVIEW)
     work.insert(
         schema.Attempts, job_id=task.job_id, task_no=task.no, attempt_id=attempt, epoch=task.epoch,
         worker_id=worker, started_ms=started_ms, overridden_ms=task.job.overridden_ms,
@@ -161,7 +139,6 @@ def require_copied_files(job: JobRow) -> None:
 
 def newest_assignment(work: UnitOfWork, worker: WorkerId) -> Assignment | None:
     """Return a worker's newest assignment as it was first given to it; None if it has no task."""
-    work.read_level()  # This runs outside of a decision, so the level may not have been read yet.
     held = work.db.execute(TASKS["held_by_worker"], (worker,)).fetchall()
     tasks = [work.task(TaskKey(*key)) for key in held]
     newest = max(tasks, key=lambda task: (task.touched_ms, task.attempt), default=None)
@@ -187,7 +164,7 @@ def _assignment(work: UnitOfWork, task: TaskRow) -> Assignment:
         priority=task.priority, steps_total=task.steps, commands=commands,
         job_priority=job.priority, job_type=spec.type, blender=blender,
         role=task.role, frames=task.frames,
-        device=spec.device_of_frames if work.level >= DEVICE_NEEDS else CPU_ALLOWED,
+        device=spec.device_of_frames,
         overrides=job.overrides,
         outputs_stale=stale,
         from_scratch=(is_added or is_restarted) and job.checkout is None,
@@ -237,23 +214,10 @@ def _complete_attempt(
     ended_ms: int,
 ) -> None:
     """Complete a task with an attempt that is not outdated, and take it from any other worker."""
-    completion = (report.completion or None) if work.fair_failures else None
-    if completion and completion.skipped and work.level < SKIPPED_FRAMES:
-        # Members with older versions do not know this field, and all must store the same row.
-        completion = structs.replace(completion, skipped=0)
-    if completion and completion.reads and work.level < SCRIPT_READS:
-        completion = structs.replace(completion, reads=())
-    if completion and completion.notices and work.level < CAUSES:
-        completion = structs.replace(completion, notices=())
-    if completion and work.level < FRAME_KEYS:
-        completion = structs.replace(completion, keys=(), opened=(), raw_passes=None)
-    if completion and work.level < KEPT_SCENES:
-        completion = structs.replace(completion, kept_scene=None)
-    if completion and completion.undivided:
+    completion = report.completion or Completion()
+    if completion.undivided:
         _note_if_undivided(work, task.job)
-        # The flag is stored in the job's row instead, as older members would drop it from this one.
-        completion = structs.replace(completion, undivided=False)
-    if completion and (holds := completion.holds):
+    if holds := completion.holds:
         job = task.job
         job.hold_finding = max(job.hold_finding, holds.finding)
         job.held_frames = max(job.held_frames, holds.found)
@@ -281,12 +245,13 @@ def fail_task(work: UnitOfWork, decision: jd.FailTask) -> None:
         raise Conflict("The task is not this worker's any more.")
     job = task.job
     outcome = AttemptOutcome.TIMED_OUT if decision.timed_out else AttemptOutcome.FAILED
-    work.end_lease(task, outcome, decision.activity, cause=decision.notice)
+    activity = worded(decision.activity, decision.notice)
+    work.end_lease(task, outcome, activity, cause=decision.notice)
     work.db.execute(
         TASKS["insert_failure"], (*task.key, decision.worker, work.mod, epoch, task.type)
     )
     (task.failed_at,) = work.db.execute(TASKS["count_failures"], (*task.key, epoch)).fetchone()
-    task.set_activity(decision.activity)
+    task.set_activity(activity)
     if decision.hard:
         task.state = TaskState.FAILED
     work.save_task(task)
@@ -302,16 +267,8 @@ def fail_task(work: UnitOfWork, decision: jd.FailTask) -> None:
             work.save_task(retried)
     if decision.fail_job:
         work.mark_failed(job)
-        job.set_activity(decision.fail_job, decision.cause, decision.notice or None)
+        job.set_activity(decision.fail_job, decision.cause, decision.notice)
         work.mark_changed(job, refresh_tasks=True)
-    _fail_job_with_too_many_failures(work, job)
-
-
-def _fail_job_with_too_many_failures(work: UnitOfWork, job: JobRow) -> None:
-    """Fail a job with too many failed tasks, but only on a farm below the level `FAIR_FAILURES`."""
-    if not work.fair_failures and job.given_up < job.since and too_many_failed(job.tally):
-        work.mark_failed(job)
-        job.set_activity(f"{job.n_failed} of {job.n_total} tasks have failed")
 
 
 def set_task_outcome(work: UnitOfWork, decision: jd.SetTaskOutcome) -> None:
@@ -320,14 +277,14 @@ def set_task_outcome(work: UnitOfWork, decision: jd.SetTaskOutcome) -> None:
         raise Conflict("The task was requeued meanwhile.", remedy="Look again, then retry.")
     if (state := FINAL_STATES.get(decision.outcome)) is None:
         raise Refused(f"A task cannot be set to “{decision.outcome}”.")
-    if task.state > state or (task.state is state and not work.last_write_wins):
+    if task.state > state:
         raise Conflict(
             f"The task is {task.last_status} already.", remedy="Requeue it first to change that."
         )
     is_change = task.state is not state
     if state is not TaskState.DONE:
         work.stop(task, state)
-    elif work.last_write_wins:
+    else:
         # The completion must overrule an earlier requeue in another part of a split farm.
         task.begin_round(work.place_ms)
     if not is_change:
@@ -341,14 +298,11 @@ def set_task_outcome(work: UnitOfWork, decision: jd.SetTaskOutcome) -> None:
     task.state = state
     task.set_activity(decision.activity)
     work.save_task(task)
-    if state is TaskState.FAILED:
-        _fail_job_with_too_many_failures(work, task.job)
 
 
 def cancel_tasks(work: UnitOfWork, decision: jd.CancelTasks) -> None:
     tasks = [work.task(TaskKey(decision.job, no)) for no in sorted(set(decision.tasks))]
-    has_more = any(task.state is TaskState.WAITING for task in tasks)
-    work.has_effect = has_more or not work.last_write_wins
+    work.has_effect = any(task.state is TaskState.WAITING for task in tasks)
     for task in tasks:
         if task.state is TaskState.WAITING:
             work.end_lease(task, AttemptOutcome.CANCELED, decision.activity)
@@ -356,7 +310,7 @@ def cancel_tasks(work: UnitOfWork, decision: jd.CancelTasks) -> None:
             task.set_activity(decision.activity)
             work.stop(task, task.state)
             work.save_task(task)
-        elif task.state is TaskState.CANCELED and work.last_write_wins:
+        elif task.state is TaskState.CANCELED:
             work.stop(task, task.state)
             task.save(work.db, work.mod)
     if tasks and not work.has_effect:
@@ -364,11 +318,15 @@ def cancel_tasks(work: UnitOfWork, decision: jd.CancelTasks) -> None:
 
 
 def hand_back_tasks(work: UnitOfWork, decision: jd.HandBackTasks) -> None:
-    heard_ms = decision.heard_ms or 0
     return_tasks(
-        work, decision.worker, decision.activity, decision.attempt, heard_ms, decision.notice
+        work,
+        decision.worker,
+        decision.activity,
+        decision.attempt,
+        decision.heard_ms,
+        decision.notice,
     )
-    if decision.attempt is not None and work.level >= STRAY_ATTEMPTS:
+    if decision.attempt is not None:
         _end_stray_attempts(work, decision.worker, decision.attempt)
 
 
@@ -379,7 +337,7 @@ def _end_stray_attempts(work: UnitOfWork, worker: WorkerId, only: AttemptId | No
 
     If the worker has restarted since an attempt began, its duration is unknown and counts as zero.
     """
-    row = work.find_worker(worker) if work.level >= STRAY_ATTEMPTS else None
+    row = work.find_worker(worker)
     signed_on_ms = stamps.time_of(row.stamp) if row else 0
     values = work.mod, work.now_ms, worker, only, signed_on_ms
     work.db.execute(TASKS["end_attempts_of_worker"], values)
@@ -395,12 +353,13 @@ def prolong_attempt(work: UnitOfWork, decision: jd.ProlongAttempt) -> None:
 
 def return_tasks(
     work: UnitOfWork, worker: WorkerId, activity: str, attempt: AttemptId | None = None,
-    heard_ms: int = 0, cause: Notice | UnsetType = UNSET,
+    heard_ms: int = 0, cause: Notice | None = None,
 ) -> None:  # fmt: skip
     """Take a worker's tasks away and queue them again; with `attempt`, only that attempt's task.
 
     `heard_ms` is when the worker was last heard from, if the attempts should end then and not now.
     """
+    activity = worded(activity, cause)
     for job_id, no in work.db.execute(TASKS["held_by_worker"], (worker,)).fetchall():
         task = work.task(TaskKey(job_id, no))
         if attempt not in (None, task.attempt):
@@ -437,7 +396,7 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
             first.job.hold_finding = max(first.job.hold_finding, holds.finding)
             work.mark_changed(first.job)
     others = [found for one in batch if (found := _still_wanted(work, first, one))]
-    weights = _weights([decision, *(result for _, result in others)], work.level)
+    weights = _weights([decision, *(result for _, result in others)])
     total_ms, whole = max(0, work.now_ms - started_ms), max(1, sum(weights))
     durations = [total_ms * weight // whole for weight in weights[1:]]
     ended_ms = work.now_ms - sum(durations)
@@ -452,20 +411,17 @@ def complete_with_results(work: UnitOfWork, decision: jd.CompleteWithResults) ->
 
 
 def _lacks_overrides(work: UnitOfWork, task: TaskRow, attempt: AttemptId) -> bool:
-    if work.level < OUTDATED_BATCHES:
-        return False
     (overridden_ms,) = work.db.execute(TASKS["overridden_ms"], (*task.key, attempt)).fetchone()
-    is_undone = overridden_ms > task.job.overridden_ms and work.level >= LATEST_REQUESTS
-    return bool(overridden_ms < task.job.overridden_ms or is_undone)
+    return bool(overridden_ms != task.job.overridden_ms)
 
 
-def _weights(results: Sequence[jd.CompleteWithResults | TaskResult], level: int) -> list[int]:
+def _weights(results: Sequence[jd.CompleteWithResults | TaskResult]) -> list[int]:
     """Return the proportions in which the tasks of a batch share the batch's time."""
     times = [one.completion and one.completion.times for one in results]
     seconds = [min(sum(structs.astuple(one)), _LONGEST_S) if one else 0 for one in times]
     measured = [round(1000 * one) for one in seconds]
     rendered = [int(_is_rendered(one)) for one in results]
-    if level < MEASURED_ATTEMPTS or not all(compress(measured, rendered)):
+    if not all(compress(measured, rendered)):
         return rendered
     return [ms * counts for ms, counts in zip(measured, rendered, strict=True)]
 
@@ -534,9 +490,8 @@ def update_undelivered(work: UnitOfWork, task: TaskRow) -> None:
 
 def judge_frames(work: UnitOfWork, decision: jd.JudgeFrames) -> None:
     task = work.task(TaskKey(decision.job, decision.task))
-    if work.level >= VERDICTS:
-        task.verdicts = join_verdicts(task.verdicts, decision.verdicts)
-        work.write_task(task)
+    task.verdicts = join_verdicts(task.verdicts, decision.verdicts)
+    work.write_task(task)
 
 
 def record_results(work: UnitOfWork, decision: jd.RecordResults) -> None:
@@ -595,13 +550,11 @@ def restore_lost_results(work: UnitOfWork, decision: jd.RestoreLostResults) -> N
     ):
         raise Conflict("These results are not missed any more.")
     _, epoch, worker, started_ms, ended_ms = attempt
-    ended_ms = ended_ms if work.level >= MEASURED_ATTEMPTS else work.now_ms
     begin_attempt(work, task, decision.again, worker, started_ms)
     end_attempt(work, task, decision.again, ended_ms=ended_ms, message=decision.activity)
     work.db.execute(FILES["copy_results"], (*task.key, decision.attempt, decision.again, work.mod))
     moved = (work.mod, task.epoch, work.stamp, *task.key, epoch)
     work.db.execute(FILES["move_holdings"], moved)
-    if work.fair_failures:  # Older members leave these fields alone, and all rows must be equal.
-        task.worker, task.touched_ms = worker, work.now_ms
+    task.worker, task.touched_ms = worker, work.now_ms
     _mark_done(work, task, decision.activity, worker)
     update_undelivered(work, task)

@@ -8,22 +8,13 @@ the same result.
 import sqlite3
 from typing import Literal
 
-from msgspec import UNSET, UnsetType
-
 from flamenco_p2p.common.errors import Unknown
 from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm import events, stamps
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.decisions import Envelope
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
-from flamenco_p2p.farm.jobs import (
-    Overrides,
-)
-from flamenco_p2p.farm.levels import (
-    FAIR_FAILURES,
-    LAST_WRITE_WINS,
-    OUTDATED_RESULTS,
-)
+from flamenco_p2p.farm.jobs import Overrides
 from flamenco_p2p.farm.statuses import (
     AttemptOutcome,
     JobStatus,
@@ -34,11 +25,11 @@ from flamenco_p2p.farm.statuses import (
 from flamenco_p2p.rules.jobs.job_sets import is_same_combination
 from flamenco_p2p.rules.jobs.status import task_status
 from flamenco_p2p.rules.journal import JOB_END_ACTIONS, job_end_id
-from flamenco_p2p.rules.released_sentences import failed_task_activity
-from flamenco_p2p.store import released, schema
+from flamenco_p2p.rules.released_sentences import failed_task_activity, read_error
+from flamenco_p2p.store import schema
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.fields import Table, statement
-from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow, execute, level_of
+from flamenco_p2p.store.rows import JobRow, TaskRow, WorkerRow, execute
 
 JOBS, TASKS = queries("jobs"), queries("tasks")
 
@@ -66,41 +57,16 @@ class UnitOfWork:
         self._unannounced: dict[JobId, JobRow] = {}
         self._events: list[events.Event] = []
         self.has_effect = True  # A decision sets this to False if it changes nothing.
-        self.level = 0
-        self._knows_level = False
-        # True once all members follow the rule that people's latest request wins in a merge.
-        self.last_write_wins = False
-        self.fair_failures = False
         self.hash_requested = False
-
-    def read_level(self) -> None:
-        if not self._knows_level:
-            self.level, self._knows_level = level_of(self.db), True
-            self.last_write_wins = self.level >= LAST_WRITE_WINS
-            self.fair_failures = self.level >= FAIR_FAILURES
 
     def begin_decision(self, index: int, node: NodeId, envelope: Envelope) -> None:
         self.has_effect = True
-        self.read_level()
-        # After a wrong clock, stamps can be ahead of the time of day. Older members do not correct
-        # for that, and all members must store the same times.
-        ahead_ms = envelope.ahead_ms if self.fair_failures else 0
+        ahead_ms = envelope.ahead_ms  # After a wrong clock, stamps are ahead of the time of day.
         self.mod, self.hlc = index, envelope.hlc
         self.place_ms = envelope.hlc >> 16
         self.time = envelope.hlc - (ahead_ms << 16)
         self.now_ms = self.time >> 16
         self.stamp = stamps.new_stamp(envelope.hlc, node, ahead_ms)
-
-    def has_changed(self, before: object, after: object) -> bool:
-        """Return whether a value counts as changed; below the level `LAST_WRITE_WINS`, always."""
-        return before != after or not self.last_write_wins
-
-    def time_or_epoch(self, epoch: int) -> int:
-        """Return the value that dates a job's start (`since`) or failure (`given_up`).
-
-        This is the decision's time, or the epoch on a farm below the level `LAST_WRITE_WINS`.
-        """
-        return self.place_ms if self.last_write_wins else epoch
 
     def derived_stamp(self, stamp: bytes) -> bytes:
         """Return the stamp for an automatic change that the decision with `stamp` has caused.
@@ -108,23 +74,22 @@ class UnitOfWork:
         The new stamp is only just later, so that people's later decisions in another part of a
         split farm win the merge.
         """
-        if not self.last_write_wins or len(stamp) < stamps.LENGTH:
+        if len(stamp) < stamps.LENGTH:
             return self.stamp
         return stamps.just_after(stamp)
 
     def begin_round(self, job: JobRow) -> None:
         """Record that a job is to run again from now on, so that an earlier failure is void."""
-        job.since = max(self.time_or_epoch(job.epoch), job.since + 1, job.given_up + 1)
+        job.since = max(self.place_ms, job.since + 1, job.given_up + 1)
 
     def note_overrides(self, job: JobRow, new: Overrides) -> None:
         """Record the present time in `overridden_ms` if the new overrides differ from the job's."""
-        if self.level >= OUTDATED_RESULTS and new != job.overrides:
+        if new != job.overrides:
             job.overridden_ms = max(job.overridden_ms + 1, self.place_ms)
 
     def stop(self, task: TaskRow, state: TaskState) -> None:
         """Record that a person has canceled or failed the task."""
-        if self.last_write_wins:
-            task.stopped, task.stopped_as, task.lost = max(self.place_ms, task.since + 1), state, 0
+        task.stopped, task.stopped_as, task.lost = max(self.place_ms, task.since + 1), state, 0
 
     def insert(
         self,
@@ -135,13 +100,13 @@ class UnitOfWork:
     ) -> bool:
         """Insert a row whose other fields have their defaults; return whether it was inserted."""
         fields["mod"] = self.mod
-        how = statement(table.TABLE, self.level, tuple(fields), on_conflict)
+        how = statement(table.TABLE, tuple(fields), on_conflict)
         return execute(self.db, how, fields).rowcount > 0
 
     def update(self, table: type[Table], /, **fields: object) -> None:
         """Update a row. `fields` has both the row's key and the new values."""
         fields["mod"] = self.mod
-        execute(self.db, statement(table.TABLE, self.level, tuple(fields)), fields)
+        execute(self.db, statement(table.TABLE, tuple(fields)), fields)
 
     def job(self, job_id: JobId) -> JobRow:
         if (row := self.find_job(job_id)) is None:
@@ -191,7 +156,7 @@ class UnitOfWork:
 
     def mark_failed(self, job: JobRow) -> None:
         """Mark the job as failed, until somebody starts it again."""
-        job.given_up = max(job.given_up, job.since, self.time_or_epoch(job.epoch))
+        job.given_up = max(job.given_up, job.since, self.place_ms)
 
     def evict_job(self, job_id: JobId) -> None:
         """Forget the cached row of a job that was deleted, or changed by SQL."""
@@ -276,7 +241,7 @@ class UnitOfWork:
 
     def end_lease(
         self, task: TaskRow, outcome: AttemptOutcome, message: str = "", heard_ms: int = 0,
-        cause: Notice | UnsetType = UNSET,
+        cause: Notice | None = None,
     ) -> None:  # fmt: skip
         """Take a task from the worker that has it; the caller saves the task.
 
@@ -318,7 +283,7 @@ class UnitOfWork:
                 now = job.derive_status()
             # A job that has ended through a merge keeps its `updated_ms`, and is left out here: the
             # other part of the farm has already applied the consequences, and sends them.
-            if now is not previous and self.fair_failures and job.updated_ms == self.now_ms:
+            if now is not previous and job.updated_ms == self.now_ms:
                 self._end_job(job, now)
             if _waiting_task_status(previous) is not _waiting_task_status(now):
                 self._refresh.add(job.id)
@@ -339,10 +304,11 @@ class UnitOfWork:
         variant.
         """
         if status is JobStatus.FAILED and job.given_up < job.since:
-            sql = released.query_at(self.level, TASKS["first_failure"])
-            activity, error = self.db.execute(sql, (job.id,)).fetchone() or ("", "")
-            activity = failed_task_activity(activity)
-            job.set_activity(activity, Cause.FAILED_TASK, schema.NOTICE.read(error))
+            first = self.db.execute(TASKS["first_failure"], (job.id,)).fetchone()
+            activity, cause = first or ("", "")
+            # A task that a person has failed, or an imported one, has only a text.
+            error = schema.NOTICE.read(cause) or read_error(activity)
+            job.set_activity(failed_task_activity(activity), Cause.FAILED_TASK, error)
         elif status is JobStatus.COMPLETED:
             for (id_,) in self.db.execute(JOBS["failed_before"], (job.id,)).fetchall():
                 earlier = self.job(JobId(id_))
@@ -402,12 +368,10 @@ class UnitOfWork:
         for job in self._unannounced.values():
             self.emit(events.JobChanged(job=job.record(self.db)))
         self._unannounced.clear()
-        self._knows_level = False
         if len(self._jobs) + len(self._workers) > MAX_CACHED:
             self.forget_rows()
 
     def forget_rows(self) -> None:
-        self._knows_level = False
         self._jobs.clear()
         self._workers.clear()
 

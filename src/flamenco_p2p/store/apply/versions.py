@@ -1,11 +1,10 @@
 """Gives the jobs of a shot their version numbers, which never change and are never reused.
 
 The only job of a shot has no number until a second job follows. So it can still get a free number
-if the parts of a split farm merge, and a part with older tables need not migrate them for its row.
+if the parts of a split farm merge.
 """
 
 from flamenco_p2p.farm.ids import JobId
-from flamenco_p2p.farm.levels import VERSION_NUMBERS
 from flamenco_p2p.store import schema
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
 from flamenco_p2p.store.database import queries
@@ -16,8 +15,6 @@ JOBS = queries("jobs")
 
 def number_versions(work: UnitOfWork, job: JobRow) -> None:
     """Number the jobs of `job`'s shot that have no version yet, once all its tasks are stored."""
-    if work.level < VERSION_NUMBERS:
-        return
     shot = job.spec.shot_name, job.spec.project
     (last,) = work.db.execute(JOBS["last_version"], shot).fetchone()
     unnumbered = work.db.execute(JOBS["unnumbered"], (*shot, job.id)).fetchall()

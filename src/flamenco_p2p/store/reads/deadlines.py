@@ -8,10 +8,10 @@ from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
 from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
 from flamenco_p2p.rules.queue.deadlines import FrameTask, with_machine_times
-from flamenco_p2p.rules.released_sentences import stored_completion
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.farm import Reads, query, with_roles
+from flamenco_p2p.store.reads.farm import Reads, query
 from flamenco_p2p.store.reads.history import overridden_ms
+from flamenco_p2p.store.schema import COMPLETION
 
 DEADLINES = queries("deadlines")
 
@@ -24,10 +24,10 @@ class DeadlineReads(Reads):
         This reads all tasks of the job.
         """
         tasks, since_ms = [], overridden_ms(db, job)
-        rows = with_roles(db, DEADLINES["frame_tasks"], (job, PROBE_PARAMETER))
+        rows = db.execute(DEADLINES["frame_tasks"], (job, PROBE_PARAMETER))
         for no, text, state, worker, started_ms, ended_ms, completion, samples in rows:
             period = started_ms or 0, ended_ms or 0
-            measured = stored_completion(completion or "", "")
+            measured = COMPLETION.read(completion)
             times, frames = measured.times or TaskTimes(), listed_frames(text)
             once_s = times.starting + times.copying + (times.reopening if samples else 0)
             took_s = (period[1] - period[0]) / 1000 - once_s

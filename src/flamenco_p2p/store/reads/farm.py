@@ -33,11 +33,10 @@ from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.farm.workers import Tag, Worker
 from flamenco_p2p.rules.jobs import approval
-from flamenco_p2p.store import released
 from flamenco_p2p.store.database import is_damage, is_invalid_row, open_reader, queries
 from flamenco_p2p.store.payloads import own_jobs_only
-from flamenco_p2p.store.rows import JobRow, WorkerRow, level_of
-from flamenco_p2p.store.tables import newest_level
+from flamenco_p2p.store.rows import JobRow, WorkerRow
+from flamenco_p2p.store.tables import FORMAT
 
 FARM, JOBS, READS, TASKS = map(queries, ("farm", "jobs", "reads", "tasks"))
 
@@ -239,11 +238,6 @@ def cached_query[ReadsT: Reader | Reads, **P, T](
     return ask
 
 
-def with_roles(db: sqlite3.Connection, sql: str, values: Any) -> sqlite3.Cursor:
-    """Run a query that may name columns which an older farm lacks, such as `tasks.role`."""
-    return db.execute(released.query_at(level_of(db), sql), values)
-
-
 def _damage_message(error: Exception) -> str:
     """Return SQLite's message about damaged pages; "" for other errors."""
     return str(error) if is_damage(error) and not is_invalid_row(error) else ""
@@ -258,15 +252,6 @@ class RejectionReason(Enum):
 
 class FarmReads(Reader):
     """The queries about jobs, tasks, workers and the farm that most parts of the program need."""
-
-    # The version (level) of the tables is needed for each task, so it is cached once it is the
-    # newest and cannot rise.
-    _final_level = 0
-
-    def close_connections(self) -> None:
-        """Close the connections and forget the cached level, as the file may be replaced next."""
-        super().close_connections()
-        self._final_level = 0
 
     @cached_query
     def job(self, db: sqlite3.Connection, job_id: JobId) -> Job | None:
@@ -372,12 +357,7 @@ class FarmReads(Reader):
         ]
 
     async def level(self) -> int:
-        return self._final_level or await self.ask(self._read_level)
-
-    def _read_level(self, db: sqlite3.Connection) -> int:
-        if (level := level_of(db)) == newest_level():
-            self._final_level = level
-        return level
+        return FORMAT
 
     @query
     def knows_request(self, db: sqlite3.Connection, request: RequestId) -> bool:
@@ -405,7 +385,7 @@ class FarmReads(Reader):
         self, db: sqlite3.Connection, keys: Collection[TaskKey]
     ) -> dict[TaskKey, tuple[TaskRole, str]]:
         """Return the role and the frames of each of these tasks that exists."""
-        rows = ((key, row) for key in keys for row in with_roles(db, TASKS["role"], key))
+        rows = ((key, row) for key in keys for row in db.execute(TASKS["role"], key))
         return {key: (TaskRole(role), frames) for key, (role, frames) in rows}
 
     @query
@@ -414,13 +394,13 @@ class FarmReads(Reader):
 
         If the job has no such pause, this reads all its tasks.
         """
-        rows = with_roles(db, TASKS["up_to_pause"], (job, approval.PAUSE))
+        rows = db.execute(TASKS["up_to_pause"], (job, approval.PAUSE))
         return approval.pending_pause([approval.EarlyTask(*row) for row in rows])
 
     @query
     def reviewed_tasks(self, db: sqlite3.Connection, job: JobId) -> list[approval.ReviewedTask]:
         """Return the test frames of the last pause that a job has reached. This reads all tasks."""
-        rows = with_roles(db, TASKS["before_last_pause"], (job, approval.PAUSE))
+        rows = db.execute(TASKS["before_last_pause"], (job, approval.PAUSE))
         return [approval.ReviewedTask(*row) for row in rows]
 
     @query
@@ -431,7 +411,7 @@ class FarmReads(Reader):
     @query
     def leases(self, db: sqlite3.Connection) -> list[TaskLeaseChanged]:
         """Return which worker runs which task, in the form of the events that announce leases."""
-        rows = with_roles(db, READS["held_tasks"], ())
+        rows = db.execute(READS["held_tasks"], ())
         return [
             TaskLeaseChanged(
                 worker=WorkerId(worker), task=TaskKey(JobId(job), no),

@@ -39,7 +39,7 @@ from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.queue.waiting import FrameMakers
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.farm_state import load_metadata
-from flamenco_p2p.store.reads.farm import FarmReads, Reads, cached_query, query, with_roles
+from flamenco_p2p.store.reads.farm import FarmReads, Reads, cached_query, query
 from flamenco_p2p.store.reads.frames import frame_states
 from flamenco_p2p.wire.files.transferred_files import JobOutputs
 
@@ -201,7 +201,7 @@ class FileReads(Reads):
     @query
     def has_made_video(self, db: sqlite3.Connection, job: JobId) -> bool:
         """Return whether a job whose output format is a video has ever made that video."""
-        return with_roles(db, FILES["made_video"], (job,)).fetchone() is not None
+        return db.execute(FILES["made_video"], (job,)).fetchone() is not None
 
     @query
     def versions(self, db: sqlite3.Connection, task: TaskKey, path: str) -> frozenset[Blob]:
@@ -235,7 +235,7 @@ class FileReads(Reads):
     @query
     def count_undelivered(self, db: sqlite3.Connection, job: JobId) -> UndeliveredCount:
         paths, frames, tasks = set(), set[int](), set()
-        for no, role, own_frames, path in with_roles(db, FILES["undelivered_files"], (job,)):
+        for no, role, own_frames, path in db.execute(FILES["undelivered_files"], (job,)):
             if role in (TaskRole.FRAME, TaskRole.ITEM) and no not in tasks:
                 frames.update(listed_frames(own_frames))
             paths.add(path)
@@ -572,7 +572,7 @@ class AwaitedResultReads:
 
     async def _makers_in(self, job_id: JobId) -> FrameMakers:
         def question(db: sqlite3.Connection) -> FrameMakers:
-            rows = with_roles(db, HISTORY["task_frames"], (job_id,))
+            rows = db.execute(HISTORY["task_frames"], (job_id,))
             return FrameMakers({no: listed_frames(frames) for no, _, frames in rows})
 
         job = await self._reads.job(job_id)
@@ -585,7 +585,7 @@ class AwaitedResultReads:
 def _awaited_results(
     db: sqlite3.Connection, task: TaskKey, awaited: JobId, makers: FrameMakers | None, since_ms: int
 ) -> AwaitedResults:
-    own = with_roles(db, TASKS["role"], task).fetchone()
+    own = db.execute(TASKS["role"], task).fetchone()
     part = makers.of(listed_frames(own[1])) if makers and own else None
     spans = [(0, MAX_TASK_NUMBER)] if part is None else [(no, no) for no in part]
     found = (frame_states(db, awaited, *span, at_least=TaskState.WAITING) for span in spans)

@@ -16,7 +16,7 @@ from flamenco_p2p.rules.frames.frame_state import FrameState, oldest_first
 from flamenco_p2p.rules.frames.image_slices import is_range_file
 from flamenco_p2p.rules.jobs.final_video import is_made, read_preview
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.farm import Reads, query, with_roles
+from flamenco_p2p.store.reads.farm import Reads, query
 from flamenco_p2p.store.reads.frames import frame_states
 
 FILES, TASKS = queries("files"), queries("tasks")
@@ -50,7 +50,7 @@ class FolderReads(Reads):
 
     @query
     def videos(self, db: sqlite3.Connection, job: JobId) -> list[PlacedFile]:
-        tasks = with_roles(db, FILES["video_tasks"], (job, FINAL_VIDEO_TASK)).fetchall()
+        tasks = db.execute(FILES["video_tasks"], (job, FINAL_VIDEO_TASK)).fetchall()
         numbers = (*(no for _, no, _ in tasks), FINAL_VIDEO_TASK)
         return [one for no in numbers for one in _files(db, job, no, no) if one.joins_frames]
 

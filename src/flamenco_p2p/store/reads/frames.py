@@ -8,17 +8,14 @@ from typing import Any
 from flamenco_p2p.farm.ids import MAX_TASK_NUMBER, JobId, TaskKey
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.rules.frames.frame_state import FrameState
-from flamenco_p2p.rules.released_sentences import stored_completion
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.released import query_at
-from flamenco_p2p.store.rows import level_of
-from flamenco_p2p.store.schema import ROLE, TASK_STATE
+from flamenco_p2p.store.schema import COMPLETION, ROLE, TASK_STATE
 
 
 def frame_state(row: Sequence[Any]) -> FrameState:
     """Build a task's `FrameState` from a row with the columns of `frame_state` in `sql/shared`."""
-    no, role, frames, steps, state, completion, message, *rest = row
-    facts = stored_completion(completion, message)
+    no, role, frames, steps, state, completion, *rest = row
+    facts = COMPLETION.read(completion)
     return FrameState(no, ROLE.read(role), frames, steps, TASK_STATE.read(state), facts, *rest)
 
 
@@ -27,7 +24,7 @@ def frame_states(
     *, at_least: TaskState = TaskState.DONE,
 ) -> Iterator[FrameState]:  # fmt: skip
     """Yield the states of the tasks from `first` to `last`; by default only of completed tasks."""
-    sql = query_at(level_of(db), queries("files")["frame_states"])
+    sql = queries("files")["frame_states"]
     return map(frame_state, db.execute(sql, (job, first, last, at_least)))
 
 

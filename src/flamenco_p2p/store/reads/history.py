@@ -12,13 +12,12 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec import structs
 
-from flamenco_p2p.common.notices import Notice, causes
+from flamenco_p2p.common.notices import Notice, causes, said
 from flamenco_p2p.farm import job_reports as reports
 from flamenco_p2p.farm.completion import OpenedFile, Read, TaskTimes
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Attempt, Job, Task
 from flamenco_p2p.farm.kept_scenes import SceneReport
-from flamenco_p2p.farm.levels import OUTDATED_RESULTS, VERDICTS, VIDEO_INPUTS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState
 from flamenco_p2p.farm.verdicts import Verdict
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
@@ -32,15 +31,14 @@ from flamenco_p2p.rules.jobs.waiting_facts import Dependency, TaskFacts
 from flamenco_p2p.rules.plan.runs import Position
 from flamenco_p2p.rules.queue.shares import HISTORY_S, SLOT_S, Ledger, PastWork, account_of, recount
 from flamenco_p2p.rules.queue.waiting import FrameGate, Unfinished
-from flamenco_p2p.rules.released_sentences import SENTENCES, separate_remarks, stored_completion
+from flamenco_p2p.rules.released_sentences import read_completion, separate_remarks
 from flamenco_p2p.rules.workers import timeline
 from flamenco_p2p.store import schema
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.farm_state import meta_value
-from flamenco_p2p.store.reads.farm import Reads, cached_query, query, with_roles
+from flamenco_p2p.store.reads.farm import Reads, cached_query, query
 from flamenco_p2p.store.reads.frames import frame_states, input_pictures
-from flamenco_p2p.store.released import attempt_cause
-from flamenco_p2p.store.rows import JobRow, level_of
+from flamenco_p2p.store.rows import JobRow
 
 HISTORY = queries("history")
 
@@ -60,13 +58,12 @@ class TaskHistory(Reads):
     @query
     def attempts(self, db: sqlite3.Connection, task: TaskKey) -> list[Attempt]:
         """Return all attempts at a task, oldest first."""
-        rows = with_roles(db, HISTORY["attempts"], task)
+        rows = db.execute(HISTORY["attempts"], task)
         return [
             Attempt(
                 id=AttemptId(id_), epoch=epoch, worker=WorkerId(worker), started_ms=started,
                 ended_ms=ended, outcome=outcome, message=message,
-                completion=stored_completion(completion, message),
-                cause=attempt_cause(cause, message, has_failed=outcome in ("failed", "timed-out")),
+                completion=schema.COMPLETION.read(completion), cause=_cause(cause, message),
             )
             for id_, epoch, worker, started, ended, outcome, message, completion, cause in rows
         ]  # fmt: skip
@@ -86,8 +83,7 @@ class TaskHistory(Reads):
         Each remark comes with the worker that has made it.
         """
         rows = db.execute(HISTORY["remarks"], (job,))
-        stored = ((by, one) for by, *row in rows for one in stored_completion(*row).notices)
-        return [(by, part) for by, one in stored for part in separate_remarks(one)]
+        return [(by, one) for by, *row in rows for one in _remarks(*row)]
 
     @query
     def script_reads(self, db: sqlite3.Connection, job: JobId) -> set[Read]:
@@ -104,7 +100,7 @@ class TaskHistory(Reads):
         """
         return [
             (msgspec.json.decode(opened, type=list[OpenedFile]), listed_frames(frames))
-            for opened, frames in with_roles(db, HISTORY["opened_files"], (job,))
+            for opened, frames in db.execute(HISTORY["opened_files"], (job,))
         ]
 
     @query
@@ -151,20 +147,17 @@ class TaskHistory(Reads):
         The first list has the tasks that have missed new overrides or a requeue of the job. The
         second list has those that have missed newer results of the tasks on which they depend.
         """
-        if level_of(db) < OUTDATED_RESULTS:
-            return [], []
-        frames = {no for (no,) in with_roles(db, HISTORY["lacking_overrides"], (job,))}
+        frames = {no for (no,) in db.execute(HISTORY["lacking_overrides"], (job,))}
         later = {no for (no,) in db.execute(HISTORY["lacking_inputs"], (job,))}
-        if level_of(db) >= VIDEO_INPUTS:
-            frames |= {no for (no,) in db.execute(HISTORY["missed_rerun"], (job, FIRST_ADDED_TASK))}
-            videos = db.execute(HISTORY["video_inputs"], (job,))
-            later |= {no for no, shown in videos if shown != input_pictures(db, TaskKey(job, no))}
+        frames |= {no for (no,) in db.execute(HISTORY["missed_rerun"], (job, FIRST_ADDED_TASK))}
+        videos = db.execute(HISTORY["video_inputs"], (job,))
+        later |= {no for no, shown in videos if shown != input_pictures(db, TaskKey(job, no))}
         return sorted(frames), sorted(later)
 
     @query
     def merged_lately(self, db: sqlite3.Connection, since_ms: int) -> list[JobId]:
         """Return the jobs that the last merge may have changed, unless it was before `since_ms`."""
-        if level_of(db) < OUTDATED_RESULTS or (meta_value(db, "merged_ms") or 0) < since_ms:
+        if (meta_value(db, "merged_ms") or 0) < since_ms:
             return []
         index = meta_value(db, "merge_index")
         return [JobId(job) for (job,) in db.execute(HISTORY["merged_lately"], (index,))]
@@ -172,7 +165,7 @@ class TaskHistory(Reads):
     @query
     def small_tests(self, db: sqlite3.Connection, job: JobId) -> set[int]:
         """Return the numbers of the tasks that render test frames, which are not final frames."""
-        return {no for (no,) in with_roles(db, HISTORY["small_tests"], (job,))}
+        return {no for (no,) in db.execute(HISTORY["small_tests"], (job,))}
 
     @query
     def kept_tasks(self, db: sqlite3.Connection, job: JobId) -> set[int]:
@@ -185,7 +178,7 @@ class TaskHistory(Reads):
 
     @query
     def verdicts(self, db: sqlite3.Connection, job: JobId) -> set[Verdict]:
-        rows = db.execute(HISTORY["verdicts"], (job,)) if level_of(db) >= VERDICTS else ()
+        rows = db.execute(HISTORY["verdicts"], (job,))
         return {one for (text,) in rows for one in schema.VERDICTS.read(text)}
 
     @query
@@ -196,19 +189,19 @@ class TaskHistory(Reads):
 
         Tasks that a worker has failed, or that were requested again, are left out.
         """
-        rows = with_roles(
-            db, HISTORY["untried_frame_tasks"], (job.id, first_epoch(job.requeued, job.restarted))
+        rows = db.execute(
+            HISTORY["untried_frame_tasks"], (job.id, first_epoch(job.requeued, job.restarted))
         )
         return [(listed_frames(text), (-priority, no)) for no, priority, text in rows if text]
 
     @query
     def failures(self, db: sqlite3.Connection, job: JobId) -> list[reports.Failure]:
         """Return all attempts of a job that failed or timed out."""
-        rows = with_roles(db, HISTORY["failed_attempts"], (job,))
+        rows = db.execute(HISTORY["failed_attempts"], (job,))
         return [
             reports.Failure(
                 task=TaskKey(job, no), attempt=AttemptId(attempt), worker=WorkerId(worker),
-                ended_ms=ended, message=message, error=attempt_cause(cause, message),
+                ended_ms=ended, message=message, error=_cause(cause, message),
                 is_requeued=bool(is_requeued),
             )
             for no, attempt, worker, ended, cause, message, is_requeued in rows
@@ -237,8 +230,8 @@ class TaskHistory(Reads):
         return [
             TaskDuration(milliseconds / 1000, steps, worker)
             for first in range(1, job.tally.total + 1, section)
-            for worker, milliseconds, steps in with_roles(
-                db, HISTORY["took"], (job.id, first, first + section, most, task_type, since_ms)
+            for worker, milliseconds, steps in db.execute(
+                HISTORY["took"], (job.id, first, first + section, most, task_type, since_ms)
             )
         ]
 
@@ -310,11 +303,20 @@ class TaskHistory(Reads):
         )
 
 
+def _cause(stored: str, message: str) -> Notice:
+    return schema.NOTICE.read(stored) or said(message)
+
+
+def _remarks(completion: str | None, activity: str) -> Sequence[Notice]:
+    if completion is not None:
+        return schema.COMPLETION.read(completion).notices
+    # A task that was imported from Flamenco has only the text that its worker has reported there.
+    return [part for one in read_completion(activity).notices for part in separate_remarks(one)]
+
+
 def overridden_ms(db: sqlite3.Connection, job: JobId) -> int:
-    """Return when a job's overrides last changed; 0 if they did not, or if that is unknown."""
-    row = (
-        level_of(db) >= OUTDATED_RESULTS and db.execute(HISTORY["overridden_ms"], (job,)).fetchone()
-    )
+    """Return when a job's overrides last changed; 0 if they did not."""
+    row = db.execute(HISTORY["overridden_ms"], (job,)).fetchone()
     return row[0] if row else 0
 
 
@@ -341,14 +343,14 @@ def _with_uses(time: reports.MachineTime, db: sqlite3.Connection, job: Job) -> r
     measured: list[TaskTimes] = []
     lost_attempts = 0
     for worker, lost, text in db.execute(HISTORY["machine_time_uses"], (job.id, job.epoch)):
-        attempts = msgspec.json.decode(text, type=list[tuple[int, str, str]])
+        attempts = msgspec.json.decode(text, type=list[tuple[int, str]])
         lost_attempts += len(attempts) if lost else 0
         if lost == reports.TimeUse.FAILED:
             failures[worker] = len(attempts)
-        for milliseconds, completion, message in attempts:
+        for milliseconds, completion in attempts:
             if lost:
                 use = reports.TimeUse(lost)
-            elif (times := stored_completion(completion, message).times) is None:
+            elif (times := schema.COMPLETION.read(completion).times) is None:
                 use = reports.TimeUse.UNKNOWN
             else:
                 use = reports.TimeUse.REST if times.rendering else reports.TimeUse.OTHER_TASKS
@@ -383,7 +385,7 @@ class FailureReads(Reads):
     @query
     def tries(self, db: sqlite3.Connection, task: Task) -> tuple[FailedTry, ...]:
         """Return the failed tries of a task since it was last queued, oldest first."""
-        return _tries(with_roles(db, HISTORY["tries"], (*task.key, task.epoch)))
+        return _tries(db.execute(HISTORY["tries"], (*task.key, task.epoch)))
 
     @query
     def tries_if_none_succeeded(
@@ -392,7 +394,7 @@ class FailureReads(Reads):
         """Return the failed tries of a job's tasks of a type, or None if one has succeeded."""
         if job.tally.done and db.execute(HISTORY["any_done"], (job.id, task_type, None)).fetchone():
             return None
-        return _tries(with_roles(db, HISTORY["tries_of_type"], (job.id, task_type, _MAX_FAILURES)))
+        return _tries(db.execute(HISTORY["tries_of_type"], (job.id, task_type, _MAX_FAILURES)))
 
     @query
     def done_by_others(
@@ -413,10 +415,10 @@ class FailureReads(Reads):
         """Return a worker's failures after both its last success and `since_ms`, latest first."""
         success = db.execute(HISTORY["last_success_ms"], (worker, since_ms)).fetchone()
         after_ms = since_ms if success is None else success[0]
-        rows = with_roles(db, HISTORY["in_a_row"], (worker, after_ms, _MAX_FAILURES))
+        rows = db.execute(HISTORY["in_a_row"], (worker, after_ms, _MAX_FAILURES))
         return tuple(
             FailureInARow(
-                task=TaskKey(JobId(job), no), ended_ms=ended, error=attempt_cause(*why),
+                task=TaskKey(JobId(job), no), ended_ms=ended, error=_cause(*why),
                 done_by_others=bool(done), is_shared=bool(shared),
             )
             for job, no, ended, *why, done, shared in rows
@@ -425,7 +427,7 @@ class FailureReads(Reads):
 
 def _tries(rows: Iterable[tuple[int, bytes, str, str]]) -> tuple[FailedTry, ...]:
     return tuple(
-        FailedTry(task=no, worker=WorkerId(worker), error=attempt_cause(cause, message))
+        FailedTry(task=no, worker=WorkerId(worker), error=_cause(cause, message))
         for no, worker, cause, message in rows
     )
 
@@ -447,8 +449,7 @@ class Timeline(Reads):
     ) -> TimelineData:
         part_ms = max(1, (now_ms - since_ms) // timeline.TIMELINE_SLOTS)
         values = since_ms, now_ms, part_ms, _by_worker(absent_since_ms)
-        moved = causes.MOVED_ON_REQUEST, SENTENCES[causes.MOVED_ON_REQUEST]
-        rows = with_roles(db, HISTORY["timeline"], (*values, *moved))
+        rows = db.execute(HISTORY["timeline"], (*values, causes.MOVED_ON_REQUEST))
         groups = [timeline.AttemptGroup(WorkerId(w), JobId(j), *rest) for w, j, *rest in rows]
         return TimelineData(
             *timeline.build_timeline(groups, part_ms), timeline.relative_speeds(groups)
@@ -503,10 +504,10 @@ class QueueReads(Reads):
 
     @query
     def frame_gate(self, db: sqlite3.Connection, job: JobId, awaited: JobId) -> FrameGate:
-        rows = with_roles(db, HISTORY["task_frames"], (job,))
+        rows = db.execute(HISTORY["task_frames"], (job,))
         own = {no: listed_frames(frames) for no, _, frames in rows}
         other, done = {}, []
-        for no, is_done, frames in with_roles(db, HISTORY["task_frames"], (awaited,)):
+        for no, is_done, frames in db.execute(HISTORY["task_frames"], (awaited,)):
             other[no] = listed_frames(frames)
             done += [no] * is_done
         return FrameGate(own, other, done)

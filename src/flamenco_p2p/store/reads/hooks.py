@@ -20,7 +20,6 @@ from flamenco_p2p.rules.hooks import Lineage, after_index
 from flamenco_p2p.rules.journal import describe_action, describe_requester, job_end_id
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.farm_state import load_metadata, meta_value
-from flamenco_p2p.store.reads.farm import with_roles
 
 FILES, HOOKS = queries("files"), queries("hooks")
 
@@ -103,7 +102,7 @@ def next_events(
     wanted = {"events": msgspec.json.encode([*events]).decode(), "since_ms": progress.since_ms}
     for job in {*changed, *progress.jobs}:
         values = wanted | delivered[job]._asdict() | {"job": bytes.fromhex(job), "limit": limit}
-        for index, at_ms, id_, task, kind in with_roles(db, HOOKS["of_tasks"], values):
+        for index, at_ms, id_, task, kind in db.execute(HOOKS["of_tasks"], values):
             found[job].append(
                 StoredEvent(Position(index, 0, at_ms, id_), HookEvent(kind), job, task)
             )

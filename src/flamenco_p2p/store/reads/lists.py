@@ -16,7 +16,6 @@ from msgspec import Struct
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.ids import FIRST_ADDED_TASK, JobId, TagId, WorkerId, id_time_ms
 from flamenco_p2p.farm.jobs import Job, ShotVersion
-from flamenco_p2p.farm.levels import NOTES, SETS, VERSION_NUMBERS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState, TaskStatus
 from flamenco_p2p.rules.frames.frame_ranges import listed_frames
 from flamenco_p2p.rules.frames.frame_state import FrameState, shared_frames, shown_task
@@ -28,9 +27,9 @@ from flamenco_p2p.rules.jobs.status import (
     task_status,
 )
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.farm import Reads, query, with_roles
+from flamenco_p2p.store.reads.farm import Reads, query
 from flamenco_p2p.store.reads.frames import frame_state, frame_states
-from flamenco_p2p.store.rows import JobRow, level_of
+from flamenco_p2p.store.rows import JobRow
 from flamenco_p2p.wire.migration import MovedCommand, MovedTask
 from flamenco_p2p.wire.tasks import TaskCell, short_worker_id
 
@@ -95,10 +94,9 @@ class ListedTask(Struct, frozen=True, gc=False):
 
 def _sets(db: sqlite3.Connection, statement: str, parameter: str | int) -> dict[str, list[Job]]:
     sets = defaultdict[str, list[Job]](list)
-    if level_of(db) >= SETS:
-        for row in JobRow.load_all(db, LISTS[statement], parameter):
-            if row.in_set:
-                sets[row.in_set.id].append(row.record(db))
+    for row in JobRow.load_all(db, LISTS[statement], parameter):
+        if row.in_set:
+            sets[row.in_set.id].append(row.record(db))
     return dict(sets)
 
 
@@ -118,17 +116,11 @@ class Lists(Reads):
         }  # fmt: skip
         rows = db.execute(LISTS["jobs"], parameters).fetchall()
         if query.set_id:
-            has_sets = level_of(db) >= SETS
-            members = {*db.execute(LISTS["jobs_of_set"], (query.set_id,))} if has_sets else ()
+            members = {*db.execute(LISTS["jobs_of_set"], (query.set_id,))}
             rows = [row for row in rows if row[:1] in members]
         if query.search:
             text = query.search.casefold()
-            notes = dict(db.execute(LISTS["notes"])) if level_of(db) >= NOTES else {}
-            rows = [
-                row
-                for row in rows
-                if row[0] in titled or _matches_text(text, *row[3:], notes.get(row[0], ""))
-            ]
+            rows = [row for row in rows if row[0] in titled or _matches_text(text, *row[3:])]
         newest_first = query.order is JobOrder.NEWEST
         keys = sorted((_key(query.order, *row[:3]) for row in rows), reverse=newest_first)
         total = len(keys)
@@ -160,8 +152,7 @@ class Lists(Reads):
     @query
     def shot_versions(self, db: sqlite3.Connection) -> list[ShotVersion]:
         """Return the shot and version of every job, including deleted jobs, oldest first."""
-        name = "shot_versions" if level_of(db) >= VERSION_NUMBERS else "counted_shot_versions"
-        return [ShotVersion(*row) for row in db.execute(LISTS[name])]
+        return [ShotVersion(*row) for row in db.execute(LISTS["shot_versions"])]
 
     @query
     def job_counts(self, db: sqlite3.Connection) -> dict[JobStatus, int]:
@@ -192,7 +183,7 @@ class Lists(Reads):
             for condition in _conditions((status,), job.status)
         }
         parameters = _filter(job, query) | {"after": query.after, "limit": limit}
-        rows = with_roles(db, LISTS["newest_tasks" if query.newest else "tasks"], parameters)
+        rows = db.execute(LISTS["newest_tasks" if query.newest else "tasks"], parameters)
         return [
             ListedTask(no, name, type_, priority, steps, by, updated, statuses[state], role, frames)
             for no, name, type_, priority, steps, by, updated, state, role, frames in rows
@@ -230,7 +221,7 @@ class Lists(Reads):
 
     @query
     def added_frames(self, db: sqlite3.Connection, job: JobId) -> set[int]:
-        rows = with_roles(db, LISTS["added_frames"], (job, FIRST_ADDED_TASK))
+        rows = db.execute(LISTS["added_frames"], (job, FIRST_ADDED_TASK))
         return {frame for (text,) in rows for frame in listed_frames(text)}
 
 
@@ -310,7 +301,7 @@ def _cells(
     db: sqlite3.Connection, job: JobRow, after: int, limit: int, since: int
 ) -> list[TaskCell]:
     parameters = {"job": job.id, "after": after, "limit": limit, "since": since}
-    rows = with_roles(db, LISTS["cells"], parameters)
+    rows = db.execute(LISTS["cells"], parameters)
     return [_cell(job, frame_state(row[4:]), *row[:4]) for row in rows]
 
 
@@ -353,7 +344,7 @@ def _shared_frames(db: sqlite3.Connection, job: JobId, _task_count: int) -> dict
 
     This reads all tasks, so the answer is cached until `_task_count` changes.
     """
-    return shared_frames(with_roles(db, LISTS["frames_of_tasks"], (job,)))
+    return shared_frames(db.execute(LISTS["frames_of_tasks"], (job,)))
 
 
 def known_ids(db: sqlite3.Connection, ids: Sequence[bytes]) -> list[bytes]:

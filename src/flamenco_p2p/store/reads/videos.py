@@ -4,14 +4,12 @@ import sqlite3
 
 from flamenco_p2p.farm.ids import FINAL_VIDEO_TASK, JobId
 from flamenco_p2p.farm.jobs import Job
-from flamenco_p2p.farm.levels import FINAL_VIDEOS
 from flamenco_p2p.farm.statuses import JobStatus, TaskState
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.rules.jobs.final_video import JobVideos, read_preview, replaced_frames
 from flamenco_p2p.store.database import queries
-from flamenco_p2p.store.reads.farm import Reads, query, with_roles
+from flamenco_p2p.store.reads.farm import Reads, query
 from flamenco_p2p.store.reads.frames import frame_states
-from flamenco_p2p.store.rows import level_of
 
 FILES, TASKS = queries("files"), queries("tasks")
 
@@ -24,13 +22,11 @@ class VideoReads(Reads):
         Views call this often, so the tasks of a job that is not completed are searched only with
         `in_any_state`.
         """
-        if level_of(db) < FINAL_VIDEOS:
-            return JobVideos()
         no = FINAL_VIDEO_TASK
         final = next(frame_states(db, job.id, no, no, at_least=TaskState.WAITING), None)
         if job.status is not JobStatus.COMPLETED and not in_any_state:
             return JobVideos(final=final)
-        tasks = with_roles(db, FILES["video_tasks"], (job.id, no)).fetchall()
+        tasks = db.execute(FILES["video_tasks"], (job.id, no)).fetchall()
         has_own = any(role == TaskRole.VIDEO for role, _, _ in tasks)
         if has_own or len(tasks) != 1:
             return JobVideos(has_own=has_own, final=final)

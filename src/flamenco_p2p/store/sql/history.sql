@@ -9,11 +9,11 @@ SELECT attempt_id, epoch, worker_id, started_ms, ended_ms, outcome, message, com
   FROM attempts WHERE job_id = ? AND task_no = ? AND NOT @is_kept ORDER BY started_ms, attempt_id
 -- name: remarks
 -- An imported task has no attempt; its activity is the message of the one that completed it.
-SELECT attempts.worker_id, coalesce(completion, ''), coalesce(message, activity)
+SELECT attempts.worker_id, completion, activity
   FROM tasks LEFT JOIN attempts
     ON attempts.job_id = tasks.job_id AND attempts.task_no = tasks.task_no
    AND attempts.epoch = tasks.epoch AND outcome = 'completed'
- WHERE tasks.job_id = ? AND state = 3 AND iif(completion <> '', json_extract(completion, '$.remarks') <> '', 1)
+ WHERE tasks.job_id = ? AND state = 3 AND (completion IS NULL OR json_extract(nullif(completion, ''), '$.notices') IS NOT NULL)
    AND @is_counted
  ORDER BY tasks.task_no
 -- name: reads
@@ -126,7 +126,7 @@ SELECT worker_id,
                    AND other.attempt_id <> attempts.attempt_id
                    AND other.attempt_id = (SELECT counted.attempt_id @counted_attempt)
             ) THEN 'repeated' END,
-       json_group_array(json_array(ended_ms - started_ms, completion, message))
+       json_group_array(json_array(ended_ms - started_ms, completion))
   FROM attempts WHERE job_id = ?1 AND ended_ms IS NOT NULL AND NOT @is_kept GROUP BY 1, 2
 -- name: repeated_ms
 SELECT total(ended_ms - started_ms) FROM attempts CROSS JOIN tasks USING (job_id, task_no)
@@ -230,11 +230,11 @@ SELECT attempts.job_id, attempts.task_no, attempts.ended_ms, attempts.cause, att
 -- name: timeline
 -- Attempts that had not ended at ?1, of jobs that have changed since; ?2 is the present time.
 -- Attempts that began within the same ?3 milliseconds are grouped. ?4: as ?3 in `machine_time`.
--- ?5, ?6: the cause of attempts that a person has ended, and its released form.
+-- ?5: the cause of attempts that a person has ended.
 SELECT attempts.worker_id, attempts.job_id, max(?1, min(attempts.started_ms)),
        min(?2, max(coalesce(attempts.ended_ms, max(
            coalesce(json_extract(?4, '$."' || hex(attempts.worker_id) || '"'), ?2), started_ms, ?1)))),
-       attempts.outcome IN ('failed', 'timed-out') AND attempts.message IS NOT ?6
+       attempts.outcome IN ('failed', 'timed-out')
        AND json_extract(nullif(attempts.cause, ''), '$.code') IS NOT ?5 AS failed,
        iif(min(attempts.task_no) = max(attempts.task_no), min(attempts.task_no), 0), count(*),
        sum(max(0, min(?2, coalesce(

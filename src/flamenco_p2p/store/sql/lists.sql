@@ -1,5 +1,5 @@
 -- name: jobs
-SELECT job_id, priority, created_ms, name, metadata, submitter, comment FROM jobs
+SELECT job_id, priority, created_ms, name, metadata, submitter, comment, note FROM jobs
  WHERE complete = 1 AND binned = :deleted
    AND (:statuses IS NULL OR status IN (SELECT value FROM json_each(:statuses)))
    AND (:type IS NULL OR type = :type)
@@ -13,18 +13,12 @@ SELECT * FROM jobs WHERE complete = 1 AND json_valid(in_set)
 SELECT * FROM jobs WHERE complete = 1 AND json_valid(in_set) AND json_extract(in_set, '$.id') IN
        (SELECT json_extract(in_set, '$.id') FROM jobs WHERE in_set <> '' AND updated_ms >= ?)
  ORDER BY created_ms
--- name: notes
-SELECT job_id, note FROM jobs WHERE note <> ''
 -- part: scene_and_output
 iif(json_type(CAST(settings AS TEXT), '$.scene') = 'text', json_extract(CAST(settings AS TEXT), '$.scene'), ''),
        iif(json_type(CAST(settings AS TEXT), '$.render_output_path') = 'text',
            json_extract(CAST(settings AS TEXT), '$.render_output_path'), '')
 -- name: shot_versions
 SELECT job_id, name, @project, @shot, coalesce(version, 0), created_ms, @scene_and_output, submitter
-  FROM jobs WHERE complete = 1 ORDER BY created_ms
--- name: counted_shot_versions
--- The same below the level `VERSION_NUMBERS`.
-SELECT job_id, name, @project, name, 0, created_ms, @scene_and_output, submitter
   FROM jobs WHERE complete = 1 ORDER BY created_ms
 -- name: count_jobs
 SELECT status, count(*) FROM jobs WHERE complete = 1 AND binned = 0 GROUP BY status

@@ -21,7 +21,7 @@ attempts.attempt_id IS (SELECT counted.attempt_id @counted_attempt)
 -- part: join_counted
   LEFT JOIN attempts ON attempts.job_id = tasks.job_id AND attempts.task_no = tasks.task_no AND @is_counted
 -- part: frame_state
-tasks.task_no, tasks.role, tasks.frames, steps, state, coalesce(completion, ''), coalesce(message, ''),
+tasks.task_no, tasks.role, tasks.frames, steps, state, coalesce(completion, ''),
        tasks.epoch, attempts.attempt_id, coalesce(attempts.worker_id, tasks.worker_id),
        coalesce(ended_ms - started_ms, 0), coalesce(ended_ms, 0),
        coalesce(attempts.overridden_ms <> jobs.overridden_ms, 0), away

@@ -1,30 +1,14 @@
-"""The format of sent rows never changes within a version."""
+"""The columns of sent rows never change within a format."""
 
 from pathlib import Path
 
-import pytest
-
-from flamenco_p2p.store.fields import layout
-from flamenco_p2p.store.schema import TABLES
-from flamenco_p2p.store.tables import newest_level
+from flamenco_p2p.store.tables import FORMAT
 from tests.unit.store.new_tables import LAYOUTS
 
 GOLDEN = Path(__file__).with_name("rows.golden.txt")
 
-# A line for each table and version. A line is never changed: a changed row is a new version with a
-# line of its own, and `store.payloads.unpack` must still understand the older ones.
-KNOWN = {
-    (table, int(version)): tuple(columns.split(","))
-    for table, version, columns in map(str.split, GOLDEN.read_text(encoding="ascii").splitlines())
-}
 
-
-def test_every_sent_table_has_a_known_format() -> None:
-    assert {table for table, _ in KNOWN} == set(LAYOUTS)
-
-
-@pytest.mark.parametrize("table", LAYOUTS)
-def test_changed_columns_need_a_new_version(table: str) -> None:
-    shapes = [layout(TABLES[table], level) for level in range(7, newest_level() + 1)]
-    declared = {shape.level - 6: tuple(shape.sent) for shape in shapes}
-    assert declared == {version: row for (name, version), row in KNOWN.items() if name == table}
+def test_changed_columns_need_a_new_format() -> None:
+    """A log's tail may hold such rows, so `store/migrations` must convert those of this file."""
+    declared = [f"{table} {','.join(shape.sent)}" for table, shape in LAYOUTS.items()]
+    assert [f"format {FORMAT}", *declared] == GOLDEN.read_text(encoding="ascii").splitlines()

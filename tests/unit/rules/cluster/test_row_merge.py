@@ -8,9 +8,7 @@ import pytest
 
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.rules.cluster.row_merge import Row
-from flamenco_p2p.store.fields import Layout, layout
-from flamenco_p2p.store.released import convert_row
-from flamenco_p2p.store.schema import Tasks
+from flamenco_p2p.store.fields import Layout
 from tests.unit.store.new_tables import LAYOUTS
 
 WAITING, CANCELED, FAILED, DONE = TaskState
@@ -122,13 +120,6 @@ def test_canceling_a_task_overrides_an_earlier_requeue() -> None:
     assert join(finished, canceled)["state"] == DONE
     assert join(join(finished, canceled), requeued)["state"] == CANCELED
     assert join(join(finished, requeued), canceled)["state"] == CANCELED
-
-
-def test_newer_columns_are_zero_in_older_rows() -> None:
-    join = LAYOUTS["tasks"]
-    old = (b"job", 1, "name", "type", 50, 10, 1, DONE, 1, b"1", 0, 0, "")
-    row = dict(zip(layout(Tasks, 7).sent, old, strict=True))
-    assert convert_row("tasks", row, 7, join.level) == task(1, DONE, 1, b"1")
 
 
 @pytest.mark.parametrize(

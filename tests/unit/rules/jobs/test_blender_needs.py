@@ -13,8 +13,7 @@ from flamenco_p2p.rules.jobs.blender_needs import (
     device_fits,
     join_device_needs,
 )
-from flamenco_p2p.store.released import format_needs, join_needs, parse_needs
-from flamenco_p2p.store.schema import SERIES
+from flamenco_p2p.store.schema import DEVICE, SERIES
 from tests.support.sweeps import FEWER_EXAMPLES
 
 NOTHING = DeviceNeed()
@@ -26,43 +25,11 @@ devices = st.builds(
 )  # fmt: skip
 
 
-@pytest.mark.parametrize(
-    ("blender", "device", "text"),
-    [
-        (None, NOTHING, ""),
-        (BlenderNeed(major=3, minor=4), NOTHING, "3.4+"),
-        (BlenderNeed(major=5, minor=0, newer_allowed=False), NOTHING, "5.0"),
-        (BlenderNeed(major=2, minor=79, newer_allowed=False), NOTHING, "2.79"),
-        (
-            BlenderNeed(major=4, minor=2),
-            DeviceNeed(gpu=True, cpu_allowed=True, larger_than_mib=8192),
-            "4.2+ gpu cpu >8192",
-        ),
-        (None, DeviceNeed(eevee=True), " eevee"),
-        (None, DeviceNeed(larger_than_mib=8000, memory_over_mib=16000), " >8000 memory>16000"),
-        (None, DeviceNeed(platform="windows"), " on:windows"),
-        (None, DeviceNeed(features=("CYCLES", "WEBP")), " uses:CYCLES,WEBP"),
-    ],
-)
-def test_needs_are_stored_in_a_readable_form(
-    blender: BlenderNeed | None, device: DeviceNeed, text: str
-) -> None:
-    assert format_needs(SERIES.stored(blender), device, None) == text
-    assert parse_needs(text) == (SERIES.stored(blender), device, None)
-    assert SERIES.read(SERIES.stored(blender)) == blender
-
-
 @FEWER_EXAMPLES
-@given(blenders, devices, devices)
-def test_stored_needs_are_joined_as_those_in_memory(
-    blender: BlenderNeed | None, one: DeviceNeed, other: DeviceNeed
-) -> None:
-    stored = join_needs(
-        format_needs(SERIES.stored(blender), one, None),
-        format_needs(SERIES.stored(blender), other, None),
-    )
-    assert parse_needs(stored) == (SERIES.stored(blender), join_device_needs(one, other), None)
+@given(blenders, devices)
+def test_needs_are_read_as_they_were_stored(blender: BlenderNeed | None, need: DeviceNeed) -> None:
     assert SERIES.read(SERIES.stored(blender)) == blender
+    assert DEVICE.read(DEVICE.stored(need)) == need
 
 
 @FEWER_EXAMPLES

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from flamenco_p2p.farm.jobs import Tally
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
-from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE, job_status, too_many_failed
+from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE, job_status
 from tests.support.sweeps import FEWER_EXAMPLES
 
 ACTIVE, PAUSED, CANCELED = DesiredState.ACTIVE, DesiredState.PAUSED, DesiredState.CANCELED
@@ -70,19 +70,6 @@ def test_a_job_has_the_status_of_the_first_matching_row(
     assert status == job_status(
         complete=complete, desired=desired, failed=failed, started=started, tally=tasks
     )
-
-
-@pytest.mark.parametrize(
-    ("total", "failed"),
-    [(1, 1), (9, 1), (10, 1), (11, 2), (20, 2), (21, 3), (30, 3), (99, 10), (100, 10), (101, 11)],
-)
-def test_a_job_fails_when_ten_percent_of_its_tasks_failed(total: int, failed: int) -> None:
-    assert too_many_failed(tally(total, failed=failed))
-    assert not too_many_failed(tally(total, failed=failed - 1))
-
-
-def test_a_job_without_tasks_has_not_failed() -> None:
-    assert not too_many_failed(tally(0))
 
 
 @st.composite

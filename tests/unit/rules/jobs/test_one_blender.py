@@ -14,6 +14,7 @@ from flamenco_p2p.farm.job_decisions import ChooseBlender
 from flamenco_p2p.farm.jobs import ChosenBlender, Job, Tally
 from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import InstalledBlender, Worker
+from flamenco_p2p.rules.jobs.blender_needs import later_choice
 from flamenco_p2p.rules.jobs.one_blender import (
     can_go_on,
     is_settled,
@@ -21,8 +22,7 @@ from flamenco_p2p.rules.jobs.one_blender import (
     other_series,
     version_remark,
 )
-from flamenco_p2p.store.released import format_needs, join_needs, parse_needs
-from flamenco_p2p.store.schema import SERIES
+from flamenco_p2p.store.schema import CHOSEN, SERIES
 from tests.support.sweeps import FEWER_EXAMPLES
 from tests.unit.rules.jobs.test_scheduling import job as usual_job
 from tests.unit.rules.jobs.test_scheduling import worker as usual_worker
@@ -35,9 +35,12 @@ COMPLETE = RenderDevices(eevee=Drawing.CPU)
 def job(
     file: str = "3.4", chosen: str = "", device: DeviceNeed | None = None, **changes: Any
 ) -> Job:
-    """Return a job. `chosen`: as stored, such as "5.0@1"."""
-    series, _, choice = parse_needs(f"{file}+ with:{chosen}" if chosen else f"{file}+")
-    made = usual_job(need=SERIES.read(series), **changes).with_choice(choice)
+    """Return a job. `chosen`: a series with its epoch, such as "5.0@1"; then "+" if complete."""
+    choice = None
+    if chosen:
+        major, minor, epoch = map(int, chosen.removesuffix("+").replace("@", ".").split("."))
+        choice = ChosenBlender(epoch=epoch, major=major, minor=minor, complete=chosen.endswith("+"))
+    made = usual_job(need=SERIES.read(f"{file}+"), **changes).with_choice(choice)
     spec = structs.replace(made.spec, device=device or DeviceNeed())
     return structs.replace(made, spec=spec)
 
@@ -223,28 +226,20 @@ CHOICES = st.none() | st.builds(
     ChosenBlender, epoch=st.integers(0, 3), major=st.integers(4, 5), minor=st.integers(0, 2),
     complete=st.booleans(),
 )  # fmt: skip
-STORED = st.builds(
-    lambda chosen, features: format_needs(
-        "4.0+", DeviceNeed(features=tuple(sorted(features))), chosen
-    ),
-    CHOICES,
-    st.sets(st.sampled_from(["CYCLES", "TIFF"])),
-)
 
 
 @FEWER_EXAMPLES
-@given(STORED, STORED, STORED)
-def test_branches_of_history_agree_on_one_blender(one: str, other: str, third: str) -> None:
-    joined = join_needs(one, other)
-    assert joined == join_needs(other, one)
-    assert join_needs(joined, third) == join_needs(one, join_needs(other, third))
-    assert join_needs(joined, one) == joined
+@given(CHOICES, CHOICES, CHOICES)
+def test_branches_of_history_agree_on_one_blender(one: Any, other: Any, third: Any) -> None:
+    joined = later_choice(one, other)
+    assert joined == later_choice(other, one)
+    assert later_choice(joined, third) == later_choice(one, later_choice(other, third))
+    assert later_choice(joined, one) == joined
 
 
 @given(CHOICES)
 def test_a_choice_is_read_as_it_was_stored(chosen: ChosenBlender | None) -> None:
-    needs = ("4.0+", DeviceNeed(), chosen)
-    assert parse_needs(format_needs(*needs)) == needs
+    assert CHOSEN.read(CHOSEN.stored(chosen)) == chosen
 
 
 @pytest.mark.parametrize(

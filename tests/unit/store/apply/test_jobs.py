@@ -1,7 +1,6 @@
 """How decisions about jobs change the farm."""
 
 from collections.abc import Callable
-from contextlib import closing
 from typing import Any
 
 import pytest
@@ -9,12 +8,10 @@ import pytest
 from flamenco_p2p.common.errors import Conflict, Unfitting, Unknown
 from flamenco_p2p.farm import decisions as d
 from flamenco_p2p.farm import job_decisions as jd
-from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.events import JobChanged, JobRemoved, TaskLeaseChanged
 from flamenco_p2p.farm.ids import JobId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import BlenderNeed
 from flamenco_p2p.farm.journal import Requester
-from flamenco_p2p.farm.levels import LATEST_REQUESTS
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus
 from tests.unit.store.in_memory_farm import FarmOnPaper, packed, spec
 
@@ -211,17 +208,6 @@ def test_a_task_completed_after_canceling_counts_and_the_job_stays_canceled(
     farm.decide(farm.completion(job, 1, anna))
     assert farm.job_status(job) is JobStatus.CANCELED
     assert farm.statuses(job) == ["completed", "canceled"]
-
-
-def test_the_last_task_completes_a_canceled_job_only_with_older_members(tmp_path) -> None:
-    with closing(FarmOnPaper(tmp_path / "older.db", LATEST_REQUESTS - 1)) as farm:
-        anna, job = farm.worker(), farm.job()
-        farm.assign(job, 1, anna)
-        farm.want(job, CANCELED)
-        farm.decide(farm.completion(job, 1, anna))
-        assert farm.job_status(job) is JobStatus.COMPLETED
-        farm.decide(RaiseLevel(level=LATEST_REQUESTS))
-        assert farm.job_status(job) is JobStatus.CANCELED
 
 
 def test_a_completed_job_cannot_be_paused_canceled_or_failed(farm: FarmOnPaper) -> None:

@@ -1,7 +1,5 @@
 """Requeueing jobs and single tasks: what is done again, and what is kept."""
 
-import sqlite3
-from contextlib import closing
 from functools import partial
 
 from flamenco_p2p.common.errors import Conflict, Unknown
@@ -12,7 +10,6 @@ from flamenco_p2p.farm.files import Blob, Checkout, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId
 from flamenco_p2p.farm.jobs import BlenderNeed, ChosenBlender
 from flamenco_p2p.farm.statuses import DesiredState, JobStatus
-from flamenco_p2p.store.farm_state import FarmState
 from tests.unit.store.in_memory_farm import FarmOnPaper, packed
 
 CANCELED = DesiredState.CANCELED
@@ -235,26 +232,3 @@ def test_a_job_whose_failed_frame_blocks_its_video_fails_instead_of_waiting_fore
     farm.render(job, *range(2, 12), worker=anna)
     assert farm.job_status(job) is JobStatus.FAILED
     assert farm.statuses(job)[-1] == "canceled"
-
-
-def test_a_farm_from_before_level_8_can_continue(farm: FarmOnPaper) -> None:
-    """Then `since` and `given_up` were epochs, and nobody knew when a task had been canceled."""
-    anna, job, given_up = farm.worker(), farm.job(((), (), ())), farm.job()
-    farm.render(job, 1, worker=anna)
-    farm.decide(jd.CancelTasks(job=job, tasks=(2,), activity="skipped"))
-    farm.decide(jd.FailJob(job=given_up, epoch=1, activity="by hand"))
-    before = [farm.statuses(job), farm.job_status(given_up)]
-    farm.close()
-    with closing(sqlite3.connect(farm.path)) as db:
-        for column in ("stopped", "stopped_as"):
-            db.execute(f"ALTER TABLE tasks DROP COLUMN {column}")
-        db.execute("UPDATE tasks SET since = epoch")
-        db.execute("UPDATE jobs SET since = epoch, given_up = min(given_up, epoch)")
-        db.execute("PRAGMA user_version = 7")
-        db.commit()
-    farm.state = FarmState(farm.path)
-    assert [farm.statuses(job), farm.job_status(given_up)] == before
-    farm.requeue_job(given_up)
-    farm.requeue_tasks(job, 1, 2)
-    assert farm.job_status(given_up) is JobStatus.QUEUED
-    assert farm.statuses(job) == ["queued", "queued", "queued"]

@@ -1,8 +1,5 @@
 """How decisions about single tasks change the farm."""
 
-from contextlib import closing
-from pathlib import Path
-
 import pytest
 from msgspec import structs
 
@@ -13,7 +10,6 @@ from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.farm.events import TaskChanged, TaskLeaseChanged, TasksReady
 from flamenco_p2p.farm.files import Blob, Checkout, TaskResult
 from flamenco_p2p.farm.ids import AttemptId, JobId, RequestId, TaskKey, WorkerId, uuid7
-from flamenco_p2p.farm.levels import FAIR_FAILURES, LAST_WRITE_WINS, MEASURED_ATTEMPTS
 from flamenco_p2p.farm.statuses import AttemptOutcome, JobStatus, WorkerStatus
 from tests.unit.store.in_memory_farm import BEGINNING_MS, FarmOnPaper
 
@@ -172,14 +168,6 @@ def test_a_worker_has_as_many_tasks_at_once_as_the_manager_allows(farm: FarmOnPa
     assert {outcome for (outcome,) in farm.query("SELECT outcome FROM attempts")} == {"completed"}
 
 
-def test_older_members_know_of_one_task_for_each_worker(tmp_path: Path) -> None:
-    with closing(FarmOnPaper(tmp_path / "farm.sqlite", LAST_WRITE_WINS - 1)) as farm:
-        anna, job = farm.worker(), farm.job(((), ()))
-        farm.assign(job, 1, anna)
-        another = structs.replace(farm.assignment(job, 2, anna), at_once=2)
-        assert isinstance(farm.refusal_of(another), Conflict)
-
-
 def test_a_repeated_request_gets_the_newest_of_several_assignments(farm: FarmOnPaper) -> None:
     anna, job = farm.worker(), farm.job(((), (), ()))
     farm.assign(job, 3, anna)
@@ -320,15 +308,6 @@ def test_a_job_that_fails_frees_its_workers(farm: FarmOnPaper) -> None:
     assert farm.held() == {}
 
 
-def test_in_farms_with_older_members_every_tenth_failed_task_ends_the_job(tmp_path: Path) -> None:
-    with closing(FarmOnPaper(tmp_path / "farm.sqlite", FAIR_FAILURES - 1)) as farm:
-        anna, job = farm.worker(), farm.job(((),) * 11)
-        for no in (1, 2):
-            farm.assign(job, no, anna)
-            farm.decide(farm.failure(job, no, anna, hard=True))
-        assert farm.job_status(job) is JobStatus.FAILED
-
-
 def test_a_worker_gets_a_task_again_that_it_has_failed_only_if_the_manager_says_so(
     farm: FarmOnPaper,
 ) -> None:
@@ -339,15 +318,6 @@ def test_a_worker_gets_a_task_again_that_it_has_failed_only_if_the_manager_says_
     assert isinstance(farm.refusal_of(second), Conflict)
     farm.decide(structs.replace(second, again=True))
     assert farm.held() == {anna: TaskKey(job, 1)}
-
-
-def test_in_farms_with_older_members_a_worker_never_repeats_a_task(tmp_path: Path) -> None:
-    with closing(FarmOnPaper(tmp_path / "farm.sqlite", FAIR_FAILURES - 1)) as farm:
-        anna, job = farm.worker(), farm.job(((),))
-        farm.assign(job, 1, anna)
-        farm.decide(farm.failure(job, 1, anna))
-        again = structs.replace(farm.assignment(job, 1, anna), again=True)
-        assert isinstance(farm.refusal_of(again), Conflict)
 
 
 # --- on people's request
@@ -415,29 +385,25 @@ def test_an_attempt_can_only_be_handed_back_while_it_is_running(farm: FarmOnPape
     assert farm.holder(job, 1) is None
 
 
-@pytest.mark.parametrize(
-    ("level", "expected_s"), [(MEASURED_ATTEMPTS - 1, [2, 2, 2]), (MEASURED_ATTEMPTS, [1, 4, 1])]
-)
 def test_the_frames_of_a_batch_share_its_time_as_their_worker_has_measured(
-    tmp_path, level: int, expected_s: list[int]
+    farm: FarmOnPaper,
 ) -> None:
-    with closing(FarmOnPaper(tmp_path / "batch.db", level)) as farm:
-        anna = farm.worker()
-        job = farm.job(((), (), ()), checkout=Checkout(manifest=Blob("ab" * 32, 24)))
-        given = farm.assign(job, 1, anna)
-        farm.wait(6)
-        first, *others = (
-            {"activity": "", "files": (), "completion": Completion(times=TaskTimes(rendering=s))}
-            for s in (0.5, 2.0, 0.5)
+    anna = farm.worker()
+    job = farm.job(((), (), ()), checkout=Checkout(manifest=Blob("ab" * 32, 24)))
+    given = farm.assign(job, 1, anna)
+    farm.wait(6)
+    first, *others = (
+        {"activity": "", "files": (), "completion": Completion(times=TaskTimes(rendering=s))}
+        for s in (0.5, 2.0, 0.5)
+    )
+    batch = tuple(
+        TaskResult(task=no, attempt=AttemptId(farm.fresh()), epoch=1, **one)
+        for no, one in enumerate(others, 2)
+    )
+    farm.decide(
+        jd.CompleteWithResults(
+            job=job, task=1, worker=anna, attempt=given.attempt, batch=batch, **first
         )
-        batch = tuple(
-            TaskResult(task=no, attempt=AttemptId(farm.fresh()), epoch=1, **one)
-            for no, one in enumerate(others, 2)
-        )
-        farm.decide(
-            jd.CompleteWithResults(
-                job=job, task=1, worker=anna, attempt=given.attempt, batch=batch, **first
-            )
-        )
-        took = farm.query("SELECT ended_ms - started_ms FROM attempts ORDER BY task_no")
-    assert [round(ms / 1000) for (ms,) in took] == expected_s
+    )
+    took = farm.query("SELECT ended_ms - started_ms FROM attempts ORDER BY task_no")
+    assert [round(ms / 1000) for (ms,) in took] == [1, 4, 1]

@@ -14,7 +14,7 @@ from flamenco_p2p.store.farm_state import HANDLERS
 from flamenco_p2p.store.fields import Role
 from flamenco_p2p.store.payloads import clamp_timestamps, pack, unpack
 from flamenco_p2p.store.schema import TABLES
-from flamenco_p2p.store.tables import newest_level, open_tables, raise_level
+from flamenco_p2p.store.tables import open_tables
 from tests.unit.store.new_tables import LAYOUTS
 
 NOT_REPLICATED = {"meta"}  # the local data of a node
@@ -25,7 +25,6 @@ def db(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sqlite3.Connection]
     """The present tables in SQLite."""
     path: Path = tmp_path_factory.mktemp("schema") / "farm.db"
     with closing(open_tables(path)) as db:
-        raise_level(db, newest_level())
         yield db
 
 
@@ -54,9 +53,7 @@ def test_every_time_that_is_sent_can_be_limited(db: sqlite3.Connection, table: s
     types = dict(db.execute("SELECT name, type FROM pragma_table_info(?)", (table,)).fetchall())
     ahead = {"BLOB": b"\x7f" * 24, "INTEGER": 1 << 62, "TEXT": "text", "ANY": 0}
     row = tuple(ahead[types[column]] for column in LAYOUTS[table].sent)
-    ((_, _, (clamped,)),) = unpack(
-        clamp_timestamps(pack([(table, LAYOUTS[table].level - 6, [row])]), 7 << 16)
-    )
+    ((_, (clamped,)),) = unpack(clamp_timestamps(pack([(table, [row])]), 7 << 16))
     for column, before, after in zip(LAYOUTS[table].sent, row, clamped, strict=True):
         if column.endswith("_ms") or column in ("since", "given_up", "stopped"):
             assert after == 7

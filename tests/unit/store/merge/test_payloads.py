@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import msgspec
 import pytest
 
-from flamenco_p2p.common.errors import InternalError, ProgramTooOld
+from flamenco_p2p.common.errors import InternalError
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.store.fields import layout
@@ -16,10 +16,9 @@ from flamenco_p2p.store.payloads import (
     pack,
     unpack,
 )
-from flamenco_p2p.store.schema import Jobs, Tasks
+from flamenco_p2p.store.schema import Jobs
 from tests.unit.store.branches import Branch
 from tests.unit.store.in_memory_farm import BEGINNING_MS, FarmOnPaper, packed
-from tests.unit.store.new_tables import LAYOUTS
 
 
 @pytest.fixture
@@ -34,13 +33,13 @@ def tables(payloads: list[bytes]) -> list[str]:
     """Return the tables of the rows that were sent, in order; one entry per run of rows."""
     found: list[str] = []
     for payload in payloads:
-        found += [table for table, _, _ in unpack(payload) if table not in found[-1:]]
+        found += [table for table, _ in unpack(payload) if table not in found[-1:]]
     return found
 
 
 def rows_of(payloads: list[bytes], table: str) -> list[tuple[object, ...]]:
     """Return all rows of a table that were sent."""
-    return [row for p in payloads for name, _, rows in unpack(p) if name == table for row in rows]
+    return [row for p in payloads for name, rows in unpack(p) if name == table for row in rows]
 
 
 def test_rows_are_sent_after_those_that_they_depend_on(branch: Branch) -> None:
@@ -70,7 +69,7 @@ def test_a_job_that_was_completed_since_the_fork_is_sent_as_a_whole(farm: FarmOn
     branch.decide(jd.CompleteJob(job=job, task_count=2))
     payloads = branch.payloads(branch.known)
     assert [row[1] for row in rows_of(payloads, "tasks")] == [1, 2]
-    complete = [*layout(Jobs, 9).sent].index("complete")
+    complete = [*layout(Jobs).sent].index("complete")
     assert [row[complete] for row in rows_of(payloads, "jobs")] == [0]
     assert rows_of(payloads, COMPLETED_JOBS) == [(job, 2)]
     branch.close()
@@ -89,7 +88,7 @@ def test_no_payload_exceeds_the_limit_unless_a_single_row_does(branch: Branch) -
         payloads = branch.payloads(0, size)
         for payload in payloads:
             sections = unpack(payload)
-            assert len(payload) <= size + 50 or [len(rows) for _, _, rows in sections] == [1]
+            assert len(payload) <= size + 50 or [len(rows) for _, rows in sections] == [1]
         assert rows_of(payloads, "tasks") == rows_of(branch.payloads(0), "tasks")
 
 
@@ -127,34 +126,12 @@ def test_limiting_times_keeps_the_order_of_peoples_requests(farm: FarmOnPaper) -
     "payload",
     [
         b"",
-        b"\2" + pack([])[1:],
-        pack([("scenes", 1, [])]),
-        pack([("workers", 2, [(b"anna",)])]),
-        pack([(COMPLETED_JOBS, 2, [])]),
-        pack([("removed_jobs", 1, [(JobId(b"job"),)])]),
+        b"\xff" + pack([])[1:],
+        pack([])[:1] + msgspec.msgpack.encode({"tasks": 1}),
+        pack([("scenes", [])]),
+        pack([("removed_jobs", [(JobId(b"job"),)])]),
     ],
 )
-def test_rows_of_a_newer_version_are_refused_with_a_message(payload: bytes) -> None:
-    with pytest.raises(InternalError, match=r"newer version.*\."):
-        unpack(payload)
-
-
-def test_damaged_rows_are_refused_with_a_message() -> None:
+def test_damaged_rows_are_refused_with_a_message(payload: bytes) -> None:
     with pytest.raises(InternalError, match="damaged"):
-        unpack(b"\1" + msgspec.msgpack.encode({"tasks": 1}))
-
-
-def test_rows_of_older_members_are_accepted_and_those_of_newer_ones_refused() -> None:
-    join = LAYOUTS["tasks"]
-    older = tuple(range(len(layout(Tasks, 7).sent)))
-    (section,) = unpack(pack([("tasks", 1, [older])]))
-    (row,) = section.rows(join.level)
-    assert [*row] == [*join.sent]
-    newest = join.level - 6
-    for unknown in (
-        ("tasks", newest, [older]),
-        ("tasks", newest + 1, [[*row.values()]]),
-        ("x", 1, []),
-    ):
-        with pytest.raises(ProgramTooOld):
-            unpack(pack([unknown]))
+        unpack(payload)

@@ -366,11 +366,11 @@ def test_merged_rows_are_sent_again_with_the_next_merge_even_if_they_changed_not
     job = farm.job([(), ()])
     anna, bert = split()
     bert.decide(jd.SetPriority(job=job, priority=1))
-    _, version, row = unpack(bert.payloads(bert.known)[0])[0]
+    _, row = unpack(bert.payloads(bert.known)[0])[0]
     anna.join(bert, bert.known)
     index = len(anna.log)
     anna.join(bert, bert.known)
-    assert unpack(anna.payloads(index)[0]) == [("jobs", version, row)]
+    assert unpack(anna.payloads(index)[0]) == [("jobs", row)]
 
 
 def test_repeating_the_present_state_or_merging_nothing_changes_nothing(farm: FarmOnPaper) -> None:
@@ -511,13 +511,6 @@ def test_work_that_both_parts_did_alike_is_not_outdated(farm, split):
     bert.render(job, 1, 2, 3, 4, worker=his)
     heal(anna, bert)
     assert outdated(anna, job) == ([], [])
-
-
-def test_attempts_at_an_unchanged_job_are_sent_in_a_form_that_released_versions_read(farm, split):
-    job, worker = farm.job(FILM, overrides={"samples": 8}), farm.worker()
-    anna, _ = split()
-    anna.render(job, 1, 2, 3, 4, worker=worker)
-    assert max(one.level for payload in anna.payloads(anna.known) for one in unpack(payload)) == 9
 
 
 def test_a_job_has_ended_when_one_part_completed_it_although_the_other_had_resumed_it(farm, split):

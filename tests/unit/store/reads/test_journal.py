@@ -1,7 +1,5 @@
 """The journal tells who did what, and can be searched."""
 
-from contextlib import closing
-
 import pytest
 
 from flamenco_p2p.common.errors import Refused
@@ -10,7 +8,6 @@ from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.journal import JournalEntry, Requester
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.rules.journal import Topic
-from flamenco_p2p.rules.settings.farm_settings import SETTINGS
 from flamenco_p2p.store.reads.journal import Journal, JournalQuery
 from tests.unit.store.branches import Branch, replicated_rows
 from tests.unit.store.in_memory_farm import FarmOnPaper
@@ -102,16 +99,6 @@ def test_after_a_merge_it_has_the_entries_of_both_parts(farm: FarmOnPaper) -> No
     bert.close()
 
 
-@pytest.mark.parametrize(
-    ("level", "text"),
-    [(8, "fair_shares, machine_watts to 9"), (9, "fair_shares to false, machine_watts to 9")],
-)
-def test_it_has_no_values_that_older_members_leave_out(tmp_path, level: int, text: str) -> None:
-    with closing(FarmOnPaper(tmp_path / "farm.db", level)) as farm:
-        values = {"fair_shares": "false", "machine_watts": "9"}
-        farm.decide(d.ChangeSettings(values=values), asker=ANA)
-        assert texts(farm) == [f"ana@studio set {text}"]
-
-
-def test_each_setting_that_released_versions_lack_names_its_level() -> None:
-    assert sum(setting.level < 9 for setting in SETTINGS.values()) == 35
+def test_it_has_the_new_values_of_settings(farm: FarmOnPaper) -> None:
+    farm.decide(d.ChangeSettings(values={"fair_shares": "false", "machine_watts": "9"}), asker=ANA)
+    assert texts(farm) == ["ana@studio set fair_shares to false, machine_watts to 9"]

@@ -1,9 +1,9 @@
 """Task summaries, and the changes since a log entry."""
 
 import pytest
-from msgspec.structs import replace
 
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.farm.statuses import DesiredState, TaskStatus
 from flamenco_p2p.store.reads.lists import TaskSummaries
 from flamenco_p2p.wire.tasks import short_worker_id
@@ -27,11 +27,11 @@ def test_a_summary_has_the_worker_and_the_duration(farm: FarmOnPaper) -> None:
 def test_the_time_of_frames_is_without_the_start_of_blender(farm: FarmOnPaper) -> None:
     job, anna = farm.job(((), ())), farm.worker()
     seconds = []
-    for no, times in ((1, "rendering 0.60 s"), (2, "rendering 0.60 s, starting 6.00 s")):
+    for no, starting_s in ((1, 0.0), (2, 6.0)):
         given = farm.assign(job, no, anna)
         farm.wait(7)
-        message = f"Completed with up to 0.30 GB of memory ({times}, saving 0.01 s)"
-        farm.decide(replace(farm.completion(job, no, anna, given.attempt), activity=message))
+        measured = Completion(times=TaskTimes(rendering=0.6, starting=starting_s, saving=0.01))
+        farm.decide(farm.completion(job, no, anna, given.attempt, completion=measured))
         cells = run_query(farm, lambda reads: TaskSummaries(reads).page(job, limit=10))
         seconds.append(cells[no - 1].seconds)
     assert seconds[0] - seconds[1] == pytest.approx(6, abs=0.1)

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 from msgspec import structs
 
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.completion import Completion, TaskTimes
 from flamenco_p2p.farm.ids import JobId, TaskKey
 from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.farm.statuses import TaskStatus
@@ -62,21 +63,17 @@ def test_attempts_are_listed_in_order_including_those_before_a_requeue(farm: Far
 def test_the_machine_time_is_split_by_its_use(farm: FarmOnPaper) -> None:
     job, anna, berta = farm.job([[]] * 5), farm.worker(), farm.worker()
 
-    def complete(no: int, seconds: int, message: str) -> None:
+    def complete(no: int, seconds: int, times: TaskTimes | None) -> None:
         farm.assign(job, no, anna)
         farm.wait(seconds)
-        farm.decide(farm.completion(job, no, anna, activity=message))
+        farm.decide(farm.completion(job, no, anna, completion=Completion(times=times)))
 
-    complete(1, 50, "Completed (rendering 40.00 s, saving 9.00 s)")
+    complete(1, 50, TaskTimes(rendering=40, saving=9))
     farm.requeue_tasks(job, 1)
-    complete(1, 30, "Completed with up to 1.20 GB of memory (rendering 20.50 s, reopening 5.00 s)")
-    complete(
-        2,
-        10,
-        "Completed (rendering 9.00 s, starting 2.00 s). The sound is missing (saving 4 s failed).",
-    )
-    complete(3, 7, "Completed (no rendering)")
-    complete(4, 8, "Completed with up to 1.20 GB of memory")
+    complete(1, 30, TaskTimes(rendering=20.5, reopening=5))
+    complete(2, 10, TaskTimes(rendering=9, starting=2))
+    complete(3, 7, TaskTimes())
+    complete(4, 8, None)
     farm.assign(job, 5, berta)
     farm.wait(3)
     farm.decide(farm.failure(job, 5, berta))
