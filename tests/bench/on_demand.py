@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 from aiohttp import web
 from rich.console import Console
 
+from flamenco_p2p import routes
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
 from flamenco_p2p.farm.workers import TEMPORARY_MARK
@@ -79,7 +80,10 @@ async def submit(node: OwnNode, tasks: int, seconds: int) -> str:
 
 
 async def is_forgotten(farm: FarmClient) -> bool:
-    return len((await farm.cluster())["nodes"]) == 3 and not (await farm.provider())["running"]
+    return (
+        len((await farm.call(routes.GET_CLUSTER)).nodes) == 3
+        and not (await farm.call(routes.FETCH_PROVIDER)).running
+    )
 
 
 async def provider(folder: Path, stack: AsyncExitStack, most: int) -> list[Figure]:
@@ -101,13 +105,17 @@ async def provider(folder: Path, stack: AsyncExitStack, most: int) -> list[Figur
     stack.push_async_callback(runner.cleanup)
     await web.TCPSite(runner, "127.0.0.1", 0).start()
     limits = {"max_machines": most, "finish_within": "1m", "cooling_time": "10s"}
-    await farm.change_settings({f"provider.{key}": value for key, value in limits.items()})
+    await farm.call(
+        routes.CHANGE_SETTINGS, body={f"provider.{key}": value for key, value in limits.items()}
+    )
     address = f"http://127.0.0.1:{runner.addresses[0][1]}/"
-    await farm.set_provider({"address": address, "node": (await farm.needed_files([])).node})
+    await farm.send(
+        routes.SET_PROVIDER, body={"address": address, "node": (await farm.needed_files([])).node}
+    )
     job = await submit(nodes[1], 200, 2)
 
     async def is_done() -> bool:
-        return (await farm.job(job)).status == "completed"
+        return (await farm.call(routes.FETCH_JOB, job)).status == "completed"
 
     await until(is_done)
     done_s = time.perf_counter()
@@ -170,8 +178,8 @@ async def crowd(
     """Measure the farm during and after each wave."""
     nodes, real = await farm_of(3, folder, stack), RealNodes(folder, stack)
     farm = await stack.enter_async_context(FarmClient(nodes[0].url))
-    view, results = await farm.cluster(), []
-    url, farm_id = view["manager"]["url"].rstrip("/"), FarmId(uuid.UUID(view["farm_id"]).bytes)
+    view, results = await farm.call(routes.GET_CLUSTER), []
+    url, farm_id = view.manager.url.rstrip("/"), FarmId(uuid.UUID(view.farm_id).bytes)
     apart = stack.enter_context(ProcessPoolExecutor(1, multiprocessing.get_context("spawn")))
     await submit(nodes[0], waves * count * round((JOINING_S + STAY_S) / FRAME_S), round(FRAME_S))
 
@@ -194,11 +202,13 @@ async def crowd(
             for _ in range(reals):
                 group.create_task(visit_really())
             await asyncio.sleep(JOINING_S + 4)
-            at_once = len((await farm.cluster())["nodes"]) - len(nodes)
+            at_once = len((await farm.call(routes.GET_CLUSTER)).nodes) - len(nodes)
         await asyncio.wrap_future(simulated)
         await until(lambda: is_forgotten(farm))
-        after = await farm.cluster()
-        is_same = all(view[key] == after[key] for key in ("generation", "term", "voters"))
+        after = await farm.call(routes.GET_CLUSTER)
+        is_same = all(
+            getattr(view, key) == getattr(after, key) for key in ("generation", "term", "voters")
+        )
         results += [
             from_times("assignment", times, setting=setting, goal="100 ms"),
             *(

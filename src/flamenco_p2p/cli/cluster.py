@@ -5,7 +5,6 @@ from types import SimpleNamespace
 from typing import Final
 
 import click
-from msgspec import to_builtins
 from rich.text import Text
 
 from flamenco_p2p import routes
@@ -16,7 +15,6 @@ from flamenco_p2p.cli.summary import label
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.errors import FarmSaid
-from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.common.text import join_names
 from flamenco_p2p.library.lookup import NoMatch, match_one
@@ -24,6 +22,7 @@ from flamenco_p2p.rules.network_obstacles import adapter_word
 from flamenco_p2p.wire.farm_info import (
     Cluster,
     ClusterNode,
+    FarmAcceptance,
     HomeNetworks,
     Network,
     Networks,
@@ -92,7 +91,7 @@ def forget(*, node: str, yes: bool, lose_results: bool) -> None:
     gone = call_farm(find_node, node)
     confirm(f"Remove {label(gone)} from the farm?", yes=yes)
     try:
-        call_farm(FarmClient.forget_machine, gone.id, lose_results=lose_results)
+        call(routes.FORGET_MACHINE, gone.id, query={"lose_results": lose_results})
     except FarmSaid as error:
         if error.answered != 409 or gone.online or lose_results:
             raise
@@ -111,7 +110,7 @@ def accept(*, farm: str) -> None:
     """
     cluster = call(routes.GET_CLUSTER)
     other, own = find_other_farm(farm, cluster.strangers), cluster.farm
-    call_farm(FarmClient.accept_farm, other.farm, other.name)
+    call(routes.ACCEPT_FARM, body=FarmAcceptance(farm=other.farm, name=other.name))
     print_line(f"“{other.name}” and “{own}” become one farm as soon as their nodes connect.")
 
 
@@ -146,7 +145,7 @@ def home(*, adapter: str | None, undo: bool) -> None:
     route = routes.DISTRUST_NETWORKS if undo else routes.ADD_TRUSTED_NETWORKS
     fingerprints = tuple(sorted({network.fingerprint for network in chosen}))
     call(route, body=HomeNetworks(fingerprints=fingerprints))
-    exit_if_json({"networks": to_builtins(chosen)})
+    exit_if_json({"networks": chosen})
     change = "no longer join" if undo else "join"
     for network in chosen:
         print_line(f"New machines can {change} on {network.network} ({network.interface}).")

@@ -413,7 +413,7 @@ async def _unreachable_addresses(interfaces: Sequence[Interface], port: int) -> 
     for address in sorted(each.address for each in interfaces if not each.loopback):
         host = f"[{address}]" if ":" in address else address
         async with FarmClient(f"http://{host}:{port}") as farm:
-            if isinstance(await _answer_or_error(farm.version()), _NoAnswer):
+            if isinstance(await _answer_or_error(farm.call(routes.GET_VERSION)), _NoAnswer):
                 unreachable.append(address)
     return tuple(unreachable)
 

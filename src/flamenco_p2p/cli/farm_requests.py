@@ -1,7 +1,4 @@
-"""Blocking requests for commands, and finding the tasks and machines that people name.
-
-`--json` prints what the node has sent, never a record encoded again: the node may be newer.
-"""
+"""Blocking requests for commands, and finding the tasks and machines that people name."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
@@ -11,7 +8,7 @@ from typing import Concatenate, Final, Unpack
 from flamenco_p2p import routes
 from flamenco_p2p.cli.output import exit_if_json, print_note
 from flamenco_p2p.cli.target import TargetNode, target_node
-from flamenco_p2p.client.base_client import AnyJson, CallOptions, as_record
+from flamenco_p2p.client.base_client import CallOptions
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.common.text import normalize_name
@@ -68,19 +65,6 @@ def warn_if_disconnected(consequence: str) -> None:
             print_note(f"{sentence} {consequence}")
 
 
-def as_result[T](answer: object, record: type[T]) -> T:
-    """Return plain JSON as a record; with `--json`, print it and end the command."""
-    exit_if_json(answer)
-    return as_record(answer, record)
-
-
-def select[T](
-    items: Iterable[AnyJson], record: type[T], fits: Callable[[T], object]
-) -> list[AnyJson]:
-    """Filter plain JSON by a condition on its records."""
-    return [one for one in items if fits(as_record(one, record))]
-
-
 def given[T](options: Mapping[str, T | None]) -> dict[str, T]:
     return {name: value for name, value in options.items() if value is not None}
 
@@ -123,7 +107,7 @@ async def _task_with_number(farm: FarmClient, job: str, number: int) -> list[Tas
 
 
 async def job_tasks(farm: FarmClient, job: str, **query: str | int) -> list[TaskSummary]:
-    return as_record(await farm.job_tasks(job, query), list[TaskSummary])
+    return (await farm.call(routes.FETCH_JOB_TASKS, job, query=query)).tasks
 
 
 def task_id(job: str, number: int) -> str:
@@ -147,9 +131,9 @@ async def find_worker(farm: FarmClient, text: str) -> Worker:
     return await farm.call(routes.FETCH_WORKER, summary.id)
 
 
-async def worker_details(farm: FarmClient, query: Query | None = None) -> list[AnyJson]:
+async def worker_details(farm: FarmClient, query: Query | None = None) -> list[Worker]:
     listed = await farm.call(routes.FETCH_WORKERS, query=query)
-    return [await farm.worker(worker.id) for worker in listed.workers]
+    return [await farm.call(routes.FETCH_WORKER, worker.id) for worker in listed.workers]
 
 
 async def find_node(farm: FarmClient, text: str) -> ClusterNode:

@@ -8,13 +8,12 @@ import click
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.cli import output
-from flamenco_p2p.cli.farm_requests import call, call_farm, call_for_result
+from flamenco_p2p.cli.farm_requests import call, call_for_result
 from flamenco_p2p.cli.options import farm_options, yes_option
 from flamenco_p2p.cli.output import confirm, print_line, print_note
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.errors import FarmSaid
-from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError, Refused, TemporarilyUnavailable
 from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.farm.ids import short_id
@@ -62,7 +61,7 @@ def unlock(*, yes: bool) -> None:
         print_line("The farm is not locked.")
         return
     confirm("Let everybody on the network run programs on all machines? All links end.", yes=yes)
-    call_farm(FarmClient.unlock)
+    call(routes.UNLOCK_FARM)
     print_line("The farm is unlocked.")
 
 
@@ -104,7 +103,7 @@ def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
         )
     one = _find(machine, state.requests, "machine that asks to join")
     if decline:
-        call_farm(FarmClient.decline, one.id)
+        call(routes.DECLINE_APPLICANT, one.id)
         print_line(f"“{one.name}” stays out.")
         return
     for old in state.machines:
@@ -114,7 +113,7 @@ def admit(*, machine: str | None, decline: bool, yes: bool) -> None:
                 f"key: flamenco-p2p remove {short_id(old.id)}"
             )
     confirm(f"Admit {_label(one)}?", yes=yes)
-    call_farm(FarmClient.admit, one.id)
+    call(routes.ADMIT_APPLICANT, one.id)
     print_line(f"“{one.name}” is admitted.")
 
 
@@ -166,7 +165,7 @@ def _send_code(code: str, address: str) -> str:
     until_s: float | None = None
     while True:
         try:
-            return call_farm(FarmClient.join, code, address)
+            return call(routes.JOIN_FARM, body=wire.Joining(code=code, address=address)).name
         except FarmError as error:
             if isinstance(error, FarmSaid):
                 if error.answered != TemporarilyUnavailable.status:
@@ -205,10 +204,10 @@ def remove(*, machine: str, yes: bool) -> None:
     one = _find(machine, admitted, "admitted machine")
     confirm(f"Remove {_label(one)} for good?", yes=yes)
     if not isinstance(one, wire.ShownMachine):
-        call_farm(FarmClient.delete_worker, one.id)
+        call(routes.DELETE_WORKER, one.id)
         print_line(f"“{one.name}” is removed. If it has a link, revoke that, too.")
         return
-    call_farm(FarmClient.remove_machine, one.id)
+    call(routes.REMOVE_MACHINE, one.id)
     print_line(f"“{one.name}” is removed.")
     print_line("It keeps what it has seen. Change the passwords for mail, chat and MQTT, if any.")
 
@@ -220,8 +219,7 @@ def links(context: click.Context) -> None:
     """List, add or revoke access links to the locked farm."""
     if context.invoked_subcommand is None:
         state = _locked_access()
-        if output.wants_json():
-            output.exit_if_json(call_farm(FarmClient.access)["links"])
+        output.exit_if_json(state.links)
         _print_links(state)
 
 
@@ -255,7 +253,7 @@ def add(*, name: str, role: LinkRole) -> None:
 def revoke(*, name: str) -> None:
     """Revoke the access link with this NAME or id, at once."""
     link = _find(name, _locked_access().links, "link")
-    call_farm(FarmClient.revoke_link, link.id)
+    call(routes.REVOKE_LINK, link.id)
     print_line(f"The link “{link.name}” is revoked.")
 
 

@@ -9,17 +9,13 @@ from typing import Any, Final
 
 import click
 
+from flamenco_p2p import routes
 from flamenco_p2p.bundled_files import bundled_folder
 from flamenco_p2p.cli.farm_requests import Request, call_farm, call_node
 from flamenco_p2p.cli.target import json_option, node_options, target_node_in
-from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.library.lookup import TypedConditions, find_job, fold_sets
+from flamenco_p2p.library.lookup import TypedConditions, find_job, fold_sets, job_types
 from flamenco_p2p.system import drives
-from flamenco_p2p.wire.configuration import ShownSetting, ShownVariable
-from flamenco_p2p.wire.job_types import AvailableJobType
-from flamenco_p2p.wire.jobs import Job
-from flamenco_p2p.wire.workers import WorkerSummary
 
 _OPTION_WIDTH: Final = 24
 
@@ -114,7 +110,7 @@ def condition_options(command: Callable[..., None]) -> Callable[..., None]:
 
 
 def complete_job(context: click.Context, _: click.Parameter, start: str) -> list[str]:
-    if (jobs := _request(context, FarmClient.jobs, list[Job])) is None:
+    if (jobs := _request(context, FarmClient.jobs)) is None:
         return []
     named = {one.id: one.name for one in (*jobs, *fold_sets(jobs))}
     unique = [name for name, count in Counter(named.values()).items() if count == 1]
@@ -123,7 +119,7 @@ def complete_job(context: click.Context, _: click.Parameter, start: str) -> list
 
 def complete_job_type(context: click.Context, _: click.Parameter, start: str) -> list[str]:
     """Complete the name of a job type: one of the farm's, or without a farm a bundled one."""
-    if (known := _request(context, FarmClient.job_types, list[AvailableJobType])) is None:
+    if (known := _request(context, job_types)) is None:
         names = [one.stem.replace("_", "-") for one in bundled_folder("jobtypes").glob("*.js")]
     else:
         names = [one.name for one in known]
@@ -131,24 +127,24 @@ def complete_job_type(context: click.Context, _: click.Parameter, start: str) ->
 
 
 def complete_worker(context: click.Context, _: click.Parameter, start: str) -> list[str]:
-    workers = _request(context, FarmClient.workers, list[WorkerSummary]) or ()
-    return sorted(_matches({one.name for one in workers}, start))
+    listed = _request(context, lambda farm: farm.call(routes.FETCH_WORKERS))
+    return sorted(_matches({one.name for one in listed.workers}, start)) if listed else []
 
 
 def complete_setting(context: click.Context, _: click.Parameter, start: str) -> list[str]:
-    settings = _request(context, FarmClient.settings, list[ShownSetting]) or ()
-    return _matches((one.key for one in settings), start)
+    listed = _request(context, lambda farm: farm.call(routes.FETCH_SETTINGS))
+    return _matches((one.key for one in listed.settings), start) if listed else []
 
 
 def complete_variable(context: click.Context, _: click.Parameter, start: str) -> list[str]:
-    variables = _request(context, FarmClient.variables, list[ShownVariable]) or ()
-    return _matches((one.name for one in variables), start)
+    listed = _request(context, lambda farm: farm.call(routes.FETCH_VARIABLES))
+    return _matches((one.name for one in listed.variables), start) if listed else []
 
 
-def _request[T](context: click.Context, request: Request[[], object], record: type[T]) -> T | None:
+def _request[T](context: click.Context, request: Request[[], T]) -> T | None:
     """Return the node's answer; None after an error, because completion must not print any."""
     try:
-        return as_record(call_node(target_node_in(context), request), record)
+        return call_node(target_node_in(context), request)
     except Exception:
         return None
 

@@ -37,7 +37,6 @@ from flamenco_p2p.cli.selftest_report import (
 from flamenco_p2p.cli.status_line import StatusLine
 from flamenco_p2p.cli.submission import Terminal
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
-from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.common.errors import FarmError, InternalError, name_error
 from flamenco_p2p.common.text import count_noun, is_or_has
 from flamenco_p2p.common.units import size_text
@@ -196,7 +195,9 @@ class SelfTest:
         with suppress(FarmError, TimeoutError):  # the node may be what failed
             async with asyncio.timeout(_LOG_FETCH_TIMEOUT_S), self._target.connect() as farm:
                 for task in () if self._job.is_finished else self._job.active_tasks():
-                    lines = (await farm.task_log_tail(task.id)).splitlines()
+                    lines = (
+                        await farm.call(routes.FETCH_TASK_LOG_TAIL, task.id) or ""
+                    ).splitlines()
                     logs[f"Log of the running task {task.name}"] = lines[-LOG_LINES:]
         logs["Output of the node"] = (await asyncio.to_thread(self._node.output_lines))[-LOG_LINES:]
         await self._add_log("Log of the node", self._node.data_dir, LOG_LINES)
@@ -272,7 +273,7 @@ class SelfTest:
             self._target, self._job.id, str(self._results), self._display.notice, print_note
         )
         async with connected_node(self._target) as farm:
-            outputs = [as_record(one, MadeFile) async for one in farm.job_outputs(self._job.id)]
+            outputs = [one async for one in farm.job_outputs(self._job.id)]
             remarks = (await farm.call(routes.FETCH_JOB_DETAILS, self._job.id)).remarks
         problems = await asyncio.to_thread(find_result_errors, self._results, outputs)
         if problems:

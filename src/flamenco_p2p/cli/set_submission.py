@@ -19,7 +19,6 @@ from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
 from flamenco_p2p.cli.summary import notice_lines, why_waiting
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import TargetNode
-from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError, Refused
 from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE
@@ -148,10 +147,10 @@ def report_set(
             print_note("The jobs stay on the farm; `flamenco-p2p jobs` lists them.")
             click.get_current_context().exit(EXIT_INTERRUPTED)
         listed = call_node(members.current, FarmClient.jobs) if as_json else ()
-        latest = {as_record(one, Job).id: one for one in listed}
+        latest = {one.id: one for one in listed}
     if as_json:
         print_json(
-            [with_local_paths(latest.get(one.job.id, one.data), one.output) for one in done.jobs]
+            [with_local_paths(latest.get(one.job.id, one.job), one.output) for one in done.jobs]
         )
     if done.failed or not is_complete:
         click.get_current_context().exit(1)

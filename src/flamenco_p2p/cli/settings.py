@@ -6,23 +6,21 @@ from typing import Any, Final
 import click
 from rich.text import Text
 
-from flamenco_p2p.cli.farm_requests import as_result, call_farm, given, select
+from flamenco_p2p import routes
+from flamenco_p2p.cli.farm_requests import (
+    call,
+    call_for_result,
+    given,
+)
 from flamenco_p2p.cli.options import complete_setting, complete_variable, farm_options
-from flamenco_p2p.cli.output import print_line, print_result
+from flamenco_p2p.cli.output import exit_if_json, print_line, print_result
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
-from flamenco_p2p.client.base_client import AnyJson, as_record
-from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.common.text import decode_text, normalize_name
 from flamenco_p2p.rules.queue.shares import excess_note
-from flamenco_p2p.wire.configuration import (
-    SettingsList,
-    ShownSetting,
-    ShownVariable,
-    VariablesList,
-    VariableValue,
-)
+from flamenco_p2p.wire.configuration import ShownSetting, ShownVariable, VariableValue
 
 BOOLEAN_WORDS: Final = {
     "true": True, "yes": True, "on": True, "false": False, "no": False, "off": False,
@@ -50,7 +48,7 @@ def settings(*, key: str | None, values: tuple[str, ...], reset: tuple[str, ...]
     if reset and key:
         raise click.UsageError("Either KEY or --reset KEY.")
     if key and values:
-        kind = _fetch_setting(key)[0].kind
+        kind = _fetch_setting(key).kind
         value = _parse_value(key, kind, tuple(_read_value(key, each) for each in values))
         _change({key: value})
     elif reset:
@@ -58,12 +56,11 @@ def settings(*, key: str | None, values: tuple[str, ...], reset: tuple[str, ...]
     elif key is None:
         _list_settings()
     else:
-        setting, plain = _fetch_setting(key)
-        print_result(plain, f"{_setting_text(setting)}. {setting.words}")
+        setting = _fetch_setting(key)
+        print_result(setting, f"{_setting_text(setting)}. {setting.words}")
 
 
 def _list_settings() -> None:
-    listed = as_result({"settings": call_farm(FarmClient.settings)}, SettingsList)
     rows = [
         (
             setting.key,
@@ -71,28 +68,29 @@ def _list_settings() -> None:
             _format_value(setting.default) if setting.is_set and not setting.secret else "",
             setting.words,
         )
-        for setting in listed.settings
+        for setting in call_for_result(routes.FETCH_SETTINGS).settings
     ]
     print_table(("setting", "value", "default", "description"), rows, "There are no settings.")
 
 
 def _change(changes: AnyJson) -> None:
-    before = {key: _value_text(_fetch_setting(key)[0]) for key in changes}
-    call_farm(FarmClient.change_settings, changes)
-    after = {"settings": [_fetch_setting(key)[1] for key in changes]}
-    for now in as_result(after, SettingsList).settings:
+    before = {key: _value_text(_fetch_setting(key)) for key in changes}
+    call(routes.CHANGE_SETTINGS, body=changes)
+    after = [_fetch_setting(key) for key in changes]
+    exit_if_json({"settings": after})
+    for now in after:
         was = "" if before[now.key] == _value_text(now) else f" (was {before[now.key]})"
         print_line(f"{_setting_text(now)}{was}.")
         if now.key == "agreed_shares" and (note := excess_note(str(now.value))):
             print_line(note)
 
 
-def _fetch_setting(key: str) -> tuple[ShownSetting, AnyJson]:
+def _fetch_setting(key: str) -> ShownSetting:
     if key.startswith("variables."):
         raise Refused("Variables have their own command.", remedy="Use `flamenco-p2p variables`.")
-    for plain in call_farm(FarmClient.settings):
-        if (setting := as_record(plain, ShownSetting)).key == key:
-            return setting, plain
+    for setting in call(routes.FETCH_SETTINGS).settings:
+        if setting.key == key:
+            return setting
     raise Refused(
         f"There is no setting “{key}”.", remedy="List all settings with `flamenco-p2p settings`."
     )
@@ -152,7 +150,6 @@ def variables(context: click.Context) -> None:
     """
     if context.invoked_subcommand is not None:
         return
-    listed = as_result({"variables": call_farm(FarmClient.variables)}, VariablesList)
     rows = [
         (
             variable.name,
@@ -161,7 +158,7 @@ def variables(context: click.Context) -> None:
             value.audience or "all",
             value.value,
         )
-        for variable in listed.variables
+        for variable in call_for_result(routes.FETCH_VARIABLES).variables
         for value in variable.values
     ]
     print_table(("variable", "kind", "platform", "for", "value"), rows, "There are no variables.")
@@ -191,10 +188,11 @@ def set_variable(*, name: str, audience: str, two_way: bool | None, **options: s
     """Set the variable NAME; values for other platforms are kept."""
     name = normalize_name(name)
     values = {platform: options[platform] for platform in PLATFORMS}
-    known = as_record(_fetch_variable(name) or {"name": name}, ShownVariable)
+    known = _fetch_variable(name)
     variable = changed_variable(known, values, audience) | given({"is_twoway": two_way})
-    call_farm(FarmClient.change_settings, {f"variables.{name}": variable})
-    for value in as_result(_fetch_variable(name), ShownVariable).values:
+    call(routes.CHANGE_SETTINGS, body={f"variables.{name}": variable})
+    exit_if_json(now := _fetch_variable(name))
+    for value in now.values:
         suffix = "" if value.audience in ("", "all") else f", for {value.audience}"
         print_line(f"{{{name}}} is {value.value} on {' and '.join(_platforms(value))}{suffix}.")
 
@@ -219,18 +217,20 @@ def changed_variable(known: ShownVariable, values: dict[str, str | None], audien
 @node_options
 def remove_variable(*, name: str) -> None:
     """Remove the variable NAME; reset it if it is built in."""
-    if not (known := _fetch_variable(name)) or not as_record(known, ShownVariable).is_set:
+    if not _fetch_variable(name).is_set:
         raise Refused(
             f"The variable “{name}” is not set.",
             remedy="List all variables with `flamenco-p2p variables`.",
         )
-    call_farm(FarmClient.change_settings, {f"variables.{name}": None})
-    print_line(f"{{{name}}} is {'reset to its default' if _fetch_variable(name) else 'removed'}.")
+    call(routes.CHANGE_SETTINGS, body={f"variables.{name}": None})
+    outcome = "reset to its default" if _fetch_variable(name).values else "removed"
+    print_line(f"{{{name}}} is {outcome}.")
 
 
-def _fetch_variable(name: str) -> AnyJson:
-    found = select(call_farm(FarmClient.variables), ShownVariable, lambda one: one.name == name)
-    return found[0] if found else {}
+def _fetch_variable(name: str) -> ShownVariable:
+    """Return a variable; one without values if the farm has none of this name."""
+    found = (one for one in call(routes.FETCH_VARIABLES).variables if one.name == name)
+    return next(found, ShownVariable(name=name, is_twoway=False, values=(), is_set=False))
 
 
 def _platforms(value: VariableValue) -> list[str]:

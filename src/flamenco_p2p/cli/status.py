@@ -7,28 +7,26 @@ from datetime import datetime, timedelta
 from typing import Final
 
 import click
-import msgspec
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.autostart.linux import has_unit_of_root
 from flamenco_p2p.cli import summary
-from flamenco_p2p.cli.farm_requests import as_result, call_farm, select
+from flamenco_p2p.cli.farm_requests import call_farm
 from flamenco_p2p.cli.options import farm_options
-from flamenco_p2p.cli.output import age_text, print_line, print_lines
-from flamenco_p2p.client.base_client import AnyJson, as_record
+from flamenco_p2p.cli.output import age_text, exit_if_json, print_line, print_lines
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.text import count_noun
 from flamenco_p2p.farm.folders import FolderContents
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.job_views import Topic
-from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.farm.statuses import JobStatus, WorkerStatus
 from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.library.lookup import ListedSet, fold_sets, jobs_in
 from flamenco_p2p.library.views import view_of
 from flamenco_p2p.rules.root_service import GIVE_OWN_USER, RUNS_AS_ROOT
-from flamenco_p2p.wire.farm_info import Cluster
+from flamenco_p2p.wire.farm_info import Cluster, FlamencoVersion
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.workers import WorkerSummary
 
@@ -62,14 +60,16 @@ class _Set(Struct):
 
 
 class _Status(Struct):
-    """What people are shown of the answer that `--json` prints."""
+    """What `status` shows, and what it prints with `--json`."""
 
+    version: FlamencoVersion
     status: str
     headline: str
     cluster: Cluster
-    jobs: dict[str, int]
-    unfinished_jobs: dict[str, int]
+    jobs: dict[JobStatus, int]
+    unfinished_jobs: dict[JobState, int]
     undelivered_jobs: int
+    workers: dict[WorkerStatus, int]
     machines: dict[str, int]
     unavailable_workers: list[WorkerSummary]
     waiting_jobs: list[_WaitingJob]
@@ -87,14 +87,16 @@ class _Status(Struct):
 @farm_options
 def status() -> None:
     """Show the farm's jobs, machines and problems."""
-    farm = as_result(call_farm(_collect_status), _Status)
+    farm = call_farm(_collect_status)
+    exit_if_json(farm)
     # The own network comes first, before other lines seem to blame the other machines.
     if (notice := farm.cluster.trust_question or farm.cluster.obstacle) is not None:
         print_lines(*f"{notice.details} {notice.remedy}".splitlines())
     print_lines(farm.cluster.disconnected, f"{farm.cluster.farm}: {farm.headline or farm.status}")
     ended = {str(word): farm.jobs.get(status, 0) for status, word in _ENDED.items()}
     ended[JobState.DONE] = max(0, ended[JobState.DONE] - farm.undelivered_jobs)
-    jobs = farm.unfinished_jobs | {"waiting for delivery": farm.undelivered_jobs} | ended
+    unfinished = {str(state): number for state, number in farm.unfinished_jobs.items()}
+    jobs = unfinished | {"waiting for delivery": farm.undelivered_jobs} | ended
     for noun, counts in (("Jobs", jobs), ("Machines", farm.machines)):
         counted = ", ".join(f"{number} {word}" for word, number in counts.items() if number)
         print_line(f"{noun}: {counted or 'none'}.")
@@ -124,49 +126,51 @@ def status() -> None:
         print_line(f"{RUNS_AS_ROOT} {GIVE_OWN_USER}")
 
 
-async def _collect_status(farm: FarmClient) -> AnyJson:
+async def _collect_status(farm: FarmClient) -> _Status:
     overview = await farm.call(routes.GET_FARM_STATUS)
-    listed = await farm.workers({"search": ""})  # with their troubles
-    workers = as_record(listed, list[WorkerSummary])
-    newest: dict[str, str | int] = {"order": "newest", "limit": _MAX_JOBS}
-    failed = select(await farm.jobs({"status": "failed", **newest}), Job, _is_recent)
-    waiting = await farm.jobs({"status": "queued,active", **newest})
-    tested = select(await farm.jobs({"status": "paused", **newest}), Job, _waits_for_approval)
+    # Only a list with a query has the workers' troubles.
+    workers = (await farm.call(routes.FETCH_WORKERS, query={"search": ""})).workers
+    failed = [*filter(_needs_attention, filter(_is_recent, await _newest_jobs(farm, "failed")))]
+    waiting = await _newest_jobs(farm, "queued,active")
+    tested = [*filter(_waits_for_approval, await _newest_jobs(farm, "paused"))]
     running = (await farm.call(routes.FETCH_RUNNING)).tasks if waiting else []
     compiling = {one.job_id for one in running if one.compiles}
-    held_up = select(waiting, Job, lambda job: job.id in compiling or _waits_unexplained(job))
-    away = sorted(select(listed, WorkerSummary, summary.presence_line), key=_silent_first)
-    return {
-        "version": await farm.version(),
-        "status": overview.status,
-        "headline": overview.headline,  # an older node has none
-        "cluster": await farm.cluster(),
-        "jobs": await farm.job_counts(),
-        "unfinished_jobs": overview.jobs,
-        "undelivered_jobs": overview.undelivered_jobs,
-        "workers": dict(Counter(worker.status for worker in workers)),
-        "machines": dict(Counter(map(summary.state_of, workers))),
-        "unavailable_workers": away[:_MAX_SHOWN],
-        "waiting_jobs": [
-            job | {"why": await summary.why_waiting(farm, as_record(job, Job).id)}
+    held_up = [job for job in waiting if job.id in compiling or _waits_unexplained(job)]
+    away = sorted(filter(summary.presence_line, workers), key=_silent_first)
+    return _Status(
+        version=await farm.call(routes.GET_VERSION),
+        status=overview.status,
+        headline=overview.headline,
+        cluster=await farm.call(routes.GET_CLUSTER),
+        jobs=(await farm.call(routes.FETCH_JOB_COUNTS)).jobs,
+        unfinished_jobs=overview.jobs,
+        undelivered_jobs=overview.undelivered_jobs,
+        workers=dict(Counter(worker.status for worker in workers)),
+        machines=dict(Counter(map(summary.state_of, workers))),
+        unavailable_workers=away[:_MAX_SHOWN],
+        waiting_jobs=[
+            _WaitingJob(**structs.asdict(job), why=await summary.why_waiting(farm, job.id))
             for job in _one_per_set(held_up)[-_MAX_EXPLAINED:]
         ],
-        "failed_jobs": _one_per_set(select(failed, Job, _needs_attention))[:_MAX_SHOWN],
-        "stuck_jobs": _one_per_set(select(waiting, Job, _needs_attention))[:_MAX_SHOWN],
-        "jobs_to_approve": _one_per_set(tested)[:_MAX_SHOWN],
-        "failing_jobs": await _failing_jobs(farm, waiting) if waiting else [],
-        "slow_jobs": _one_per_set(select(waiting, Job, summary.offers_speed_up))[:_MAX_SHOWN],
-        "sets": await _sets_of(farm, waiting + select(failed, Job, _needs_attention)),
-        "failing_workers": select(listed, WorkerSummary, summary.trouble_line),
-        "folders": msgspec.to_builtins(await _folders_of_shots(farm)),
-    }
+        failed_jobs=_one_per_set(failed)[:_MAX_SHOWN],
+        stuck_jobs=_one_per_set([*filter(_needs_attention, waiting)])[:_MAX_SHOWN],
+        jobs_to_approve=_one_per_set(tested)[:_MAX_SHOWN],
+        failing_jobs=await _failing_jobs(farm, waiting) if waiting else [],
+        slow_jobs=_one_per_set([*filter(summary.offers_speed_up, waiting)])[:_MAX_SHOWN],
+        sets=await _sets_of(farm, waiting + failed),
+        failing_workers=[*filter(summary.trouble_line, workers)],
+        folders=await _folders_of_shots(farm),
+    )
+
+
+async def _newest_jobs(farm: FarmClient, statuses: str) -> list[Job]:
+    return await farm.jobs({"status": statuses, "order": "newest", "limit": _MAX_JOBS})
 
 
 async def _folders_of_shots(farm: FarmClient) -> list[FolderContents]:
     """Return the folders of the last shots, if there is something to say about them."""
-    query: dict[str, str | int] = {"status": "completed", "order": "newest", "limit": _MAX_JOBS}
     newest: dict[object, Job] = {}
-    for job in as_record(await farm.jobs(query), list[Job]):
+    for job in await _newest_jobs(farm, "completed"):
         if not job.set:
             newest.setdefault((job.summary.shot or job.name, job.metadata.get("project")), job)
     last = [*newest.values()][:_MAX_FOLDERS]
@@ -176,38 +180,34 @@ async def _folders_of_shots(farm: FarmClient) -> list[FolderContents]:
     ]
 
 
-async def _failing_jobs(farm: FarmClient, jobs: list[AnyJson]) -> list[AnyJson]:
+async def _failing_jobs(farm: FarmClient, jobs: list[Job]) -> list[_WaitingJob]:
     outlook = await farm.call(routes.FETCH_FORECAST)
     why = {job: eta.why for job, eta in outlook.jobs.items() if eta.is_failing} if outlook else {}
-    failing = _one_per_set(select(jobs, Job, lambda job: job.id in why))[:_MAX_SHOWN]
-    return [job | {"why": why[as_record(job, Job).id]} for job in failing]
+    failing = _one_per_set([job for job in jobs if job.id in why])[:_MAX_SHOWN]
+    return [_WaitingJob(**structs.asdict(job), why=why[job.id]) for job in failing]
 
 
-def _one_per_set(jobs: list[AnyJson]) -> list[AnyJson]:
+def _one_per_set(jobs: list[Job]) -> list[Job]:
     """Keep only the last job of each set, so that sixty equal lines do not hide the others."""
-    kept = {jobs_in(one)[-1].id for one in fold_sets(as_record(jobs, list[Job]))}
-    return select(jobs, Job, lambda job: job.id in kept)
+    kept = {jobs_in(one)[-1].id for one in fold_sets(jobs)}
+    return [job for job in jobs if job.id in kept]
 
 
-async def _sets_of(farm: FarmClient, jobs: list[AnyJson]) -> list[AnyJson]:
-    parts = [one for one in fold_sets(as_record(jobs, list[Job])) if isinstance(one, ListedSet)]
-    sets = [
-        replace(one, jobs=as_record(await farm.jobs({"set": one.id}), list[Job]))
-        for one in parts[:_MAX_SHOWN]
-    ]
+async def _sets_of(farm: FarmClient, jobs: list[Job]) -> list[_Set]:
+    parts = [one for one in fold_sets(jobs) if isinstance(one, ListedSet)]
+    sets = [replace(one, jobs=await farm.jobs({"set": one.id})) for one in parts[:_MAX_SHOWN]]
     return [
-        {
-            "id": one.id,
-            "name": one.name,
-            "progress": summary.set_progress_text(one),
-            "can_retry": any(job.summary.can_retry and job.status == "failed" for job in one.jobs),
-        }
+        _Set(
+            id=one.id,
+            name=one.name,
+            progress=summary.set_progress_text(one),
+            can_retry=any(job.summary.can_retry and job.status == "failed" for job in one.jobs),
+        )
         for one in sets
     ]
 
 
-def _silent_first(plain: AnyJson) -> tuple[bool, str]:
-    worker = as_record(plain, WorkerSummary)
+def _silent_first(worker: WorkerSummary) -> tuple[bool, str]:
     return summary.state_of(worker) != MachineState.NOT_RESPONDING, worker.name
 
 

@@ -44,7 +44,6 @@ from flamenco_p2p.cli.set_submission import (
 from flamenco_p2p.cli.status_line import StatusLine
 from flamenco_p2p.cli.summary import folder_lines, folder_of, notice_lines, why_waiting
 from flamenco_p2p.cli.target import TargetNode, node_options, target_node
-from flamenco_p2p.client import answers
 from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError, Refused
@@ -365,7 +364,7 @@ def submit(
     elif wait:
         _wait_until_finished(terminal, submitted)
     elif as_json:
-        _print_job(as_record(submitted.data, answers.Job), submitted.output)
+        print_json(with_local_paths(submitted.job, submitted.output))
     else:
         asyncio.run(_print_confirmation(terminal.target, submitted, wait=False))
         _follow_deadline(terminal, submitted.job)
@@ -539,10 +538,6 @@ def _progress_line(submission: Submission) -> str:
             return "Not submitted."
 
 
-def _print_job(job: object, output: str) -> None:
-    print_json(with_local_paths(job, output))
-
-
 async def _print_confirmation(target: TargetNode, submitted: Submitted, *, wait: bool) -> None:
     job = submitted.job
     print_note(f"{title(job)} is submitted: job {job.id}. {submitted.transfer_reason}".rstrip())
@@ -587,10 +582,8 @@ def _wait_until_finished(terminal: Terminal, submitted: Submitted) -> None:
         click.get_current_context().exit(EXIT_INTERRUPTED)
     node = members.current  # the first one may be gone by now
     if terminal.quiet:  # a deleted job is printed as it was submitted
-        listed = (
-            one for one in call_node(node, FarmClient.jobs) if as_record(one, Job).id == job.id
-        )
-        _print_job(next(listed, as_record(submitted.data, answers.Job)), submitted.output)
+        listed = (one for one in call_node(node, FarmClient.jobs) if one.id == job.id)
+        print_json(with_local_paths(next(listed, submitted.job), submitted.output))
     else:
         _print_outcome(node, submitted, job, duration(clock.steady_s() - started_s))
     if job.status != "completed":

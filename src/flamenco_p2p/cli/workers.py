@@ -4,25 +4,23 @@ from http import HTTPStatus
 from typing import Any, Final
 
 import click
-import msgspec
+from msgspec import UNSET, structs
 from rich.text import Text
 
 from flamenco_p2p import routes
 from flamenco_p2p.cli import output
 from flamenco_p2p.cli.farm_requests import (
-    as_result,
     call,
     call_farm,
     call_for_result,
     find_worker,
     given,
-    select,
     worker_details,
 )
 from flamenco_p2p.cli.options import complete_worker, farm_options, yes_option
 from flamenco_p2p.cli.summary import label, presence_line, state_of, trouble_line
 from flamenco_p2p.cli.tables import coloured, print_table
-from flamenco_p2p.client.base_client import AnyJson, as_record
+from flamenco_p2p.client.base_client import AnyJson, as_plain
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Refused
@@ -32,13 +30,13 @@ from flamenco_p2p.farm.statuses import WorkerStatus
 from flamenco_p2p.farm.workers import GONE_STATES, MachineState, Takes, UseSetting
 from flamenco_p2p.library.lookup import find_tag_id
 from flamenco_p2p.rules.workers.sleep import PRESETS
-from flamenco_p2p.wire.machines import UseSettings
+from flamenco_p2p.wire.machines import UseChange
 from flamenco_p2p.wire.workers import (
     Worker,
     WorkerSleepSchedule,
-    WorkerSummary,
+    WorkerStatusChangeRequest,
     WorkerTag,
-    WorkerTagList,
+    WorkerTagChangeRequest,
     render_sleep_schedule,
 )
 
@@ -60,9 +58,9 @@ SENTENCES = {
     UseSetting.NEVER: "never renders",
 }
 
-DEFAULT_SCHEDULE = {
-    "is_active": True, "days_of_week": "", "start_time": "", "end_time": "", "is_lazy": True,
-}  # fmt: skip
+DEFAULT_SCHEDULE = WorkerSleepSchedule(
+    is_active=True, days_of_week="", start_time="", end_time="", is_lazy=True
+)
 TIME_FIELDS = frozenset({"days_of_week", "start_time", "end_time"})
 
 
@@ -80,9 +78,8 @@ TIME_FIELDS = frozenset({"days_of_week", "start_time", "end_time"})
 def workers(*, tag: str | None, **filters: str | None) -> None:
     """List all machines with their status, Blender versions, GPUs, tags and schedules."""
     query = given(filters | {"tag": None if tag is None else call_farm(find_tag_id, tag)})
-    found = call_farm(_matching_workers, query)
-    output.exit_if_json({"workers": found})
-    matches = as_record(found, list[Worker])
+    matches = call_farm(_matching_workers, query)
+    output.exit_if_json({"workers": matches})
     work = _work_by_worker(matches)
     rows = [_worker_row(one, work.get(one.id, "")) for one in matches]
     no_workers = "There are no such machines." if query else "No machine renders yet."
@@ -93,16 +90,18 @@ def workers(*, tag: str | None, **filters: str | None) -> None:
     output.print_lines(*map(presence_line, detailed), *map(trouble_line, matches))
 
 
-async def _matching_workers(farm: FarmClient, query: dict[str, str]) -> list[AnyJson]:
+async def _matching_workers(farm: FarmClient, query: dict[str, str]) -> list[Worker]:
     """Return the workers of a query. Its `status` may have the table's words beside the API's."""
     words = {word.strip() for word in query.get("status", "").split(",")}
     if not (states := words & set(MachineState) - set(WorkerStatus)):
         return await worker_details(farm, query)
     statuses = ",".join(filter(None, words - states))
-    listed = await farm.workers({"status": statuses}) if statuses else []
-    by_status = {one.id for one in as_record(listed, list[WorkerSummary])}
+    by_status: set[str] = set()
+    if statuses:
+        listed = await farm.call(routes.FETCH_WORKERS, query={"status": statuses})
+        by_status = {one.id for one in listed.workers}
     found = await worker_details(farm, query | {"status": None})
-    return select(found, Worker, lambda one: state_of(one) in states or one.id in by_status)
+    return [one for one in found if state_of(one) in states or one.id in by_status]
 
 
 def _work_by_worker(listed: list[Worker]) -> dict[str, str]:
@@ -180,8 +179,9 @@ def worker(*, name: str, action: str, now: bool, yes: bool) -> None:
         output.exit_if_json({"id": before.id, "was_deleted": True})
         output.print_line(f"{label(before)} is deleted. If it still runs, it joins again.")
         return
-    lazy = not now and action != "wake"
-    call_farm(FarmClient.request_worker_status, before.id, STATUS_BY_ACTION[action], lazy=lazy)
+    status, is_lazy = WorkerStatus(STATUS_BY_ACTION[action]), not now and action != "wake"
+    change = WorkerStatusChangeRequest(status=status, is_lazy=is_lazy)
+    call(routes.REQUEST_WORKER_STATUS_CHANGE, before.id, body=change)
     after = call_for_result(routes.FETCH_WORKER, before.id)
     if action == "wake" and before.trouble and after.status == "awake":
         output.print_line(f"{label(after)} gets work again; its failures are forgotten.")
@@ -216,8 +216,10 @@ def tags(context: click.Context, /) -> None:
     """
     if context.invoked_subcommand is not None:
         return
+    listed = sorted(call(routes.FETCH_TAGS).tags, key=lambda tag: tag.name)
+    output.exit_if_json({"tags": listed})
     rows = []
-    for tag in as_result({"tags": call_farm(FarmClient.tags)}, WorkerTagList).tags:
+    for tag in listed:
         tagged = call(routes.FETCH_WORKERS, query={"tag": tag.id or ""}).workers
         names = ", ".join(one.name for one in tagged)
         rows.append((short_id(tag.id or ""), tag.name, names, tag.description or ""))
@@ -231,7 +233,9 @@ def tags(context: click.Context, /) -> None:
 @farm_options
 def create(*, name: str, description: str | None) -> None:
     """Create a tag."""
-    tag = as_result(call_farm(FarmClient.create_tag, name, description or ""), WorkerTag)
+    tag = call_for_result(
+        routes.CREATE_TAG, body=WorkerTag(name=name, description=description or "")
+    )
     output.print_line(
         f"The tag “{tag.name}” is created. Assign it: flamenco-p2p tags assign MACHINE TAG…"
     )
@@ -246,7 +250,8 @@ def rename(*, tag: str, name: str, description: str | None) -> None:
     """Rename TAG to NAME."""
     tag_id = call_farm(find_tag_id, tag)
     old = call(routes.FETCH_TAG, tag_id)
-    call_farm(FarmClient.update_tag, tag_id, name, description)
+    changed = WorkerTag(name=name, description=UNSET if description is None else description)
+    call(routes.UPDATE_TAG, tag_id, body=changed)
     new = call_for_result(routes.FETCH_TAG, tag_id)
     output.print_line(f"The tag “{old.name}” is renamed to “{new.name}”.")
 
@@ -278,7 +283,7 @@ def assign(*, worker: str, wanted: tuple[str, ...], no_tags: bool) -> None:
         raise Refused("Which tags?", remedy="Give one or several, or `--none` for no tags.")
     worker_id = call_farm(find_worker, worker).id
     ids = [call_farm(find_tag_id, text) for text in wanted]
-    call_farm(FarmClient.set_worker_tags, worker_id, ids)
+    call(routes.SET_WORKER_TAGS, worker_id, body=WorkerTagChangeRequest(tag_ids=ids))
     after = call_for_result(routes.FETCH_WORKER, worker_id)
     names = ", ".join(f"“{tag.name}”" for tag in after.tags or ())
     output.print_line(f"{label(after)} has {f'the tags {names}' if names else 'no tags'}.")
@@ -304,17 +309,18 @@ def use(*, worker: str, when: str | None, **changes: Any) -> None:
     same, but also right after the program is started by hand. never: no jobs at all. The choice is
     saved in the machine's settings file.
     """
-    values = given({"use": when, **changes})
+    values: AnyJson = given({"use": when, **changes})
     details = call_farm(find_worker, worker)
     if not (node := details.node):
         raise Refused(
             f"{label(details)} does not belong to a node.",
             remedy="Run flamenco-p2p on its machine.",
         )
-    answer = call_farm(
-        lambda farm: farm.change_machine_use(node, values) if values else farm.machine_use(node)
-    )
-    settings = as_result({"worker": details.id, **answer}, UseSettings)
+    if values:
+        settings = call(routes.CHANGE_USE, node, body=UseChange(**values))
+    else:
+        settings = call(routes.FETCH_USE, node)
+    output.exit_if_json({"worker": details.id, **as_plain(settings)})
     output.print_line(f"{label(details)} {SENTENCES[settings.use]}.")
     if settings.use in (UseSetting.AUTO, UseSetting.IDLE):
         output.print_line(f"It counts as idle after {settings.away_after} without input.")
@@ -385,22 +391,19 @@ def schedule(
             "`--off` and `--show` cannot be combined with other options.",
             remedy="Give days and times to change the schedule.",
         )
-    worker_id = call_farm(find_worker, worker).id
+    now = call_farm(find_worker, worker)
     if off or changes:
-        # As plain JSON, which keeps the fields of newer versions.
-        known = call_farm(FarmClient.worker, worker_id).get("sleep_schedule")
         sets_times = bool(TIME_FIELDS & changes.keys())
-        if known is None and not sets_times:
+        if not (now.sleep_schedule or sets_times):
             raise Refused(
                 "The machine has no schedule.", remedy="Give days and times to create one."
             )
-        new_schedule = (known or DEFAULT_SCHEDULE) | changes
         if renders is None and (off or sets_times):
-            new_schedule["is_active"] = not off
-        call_farm(FarmClient.set_sleep_schedule, worker_id, new_schedule)
-    details = call_farm(FarmClient.worker, worker_id)
-    output.exit_if_json(details.get("sleep_schedule", {}))
-    now = as_record(details, Worker)
+            changes["is_active"] = not off
+        new_schedule = structs.replace(now.sleep_schedule or DEFAULT_SCHEDULE, **changes)
+        call(routes.SET_SLEEP_SCHEDULE, now.id, body=new_schedule)
+        now = call(routes.FETCH_WORKER, now.id)
+    output.exit_if_json(now.sleep_schedule or {})
     output.print_line(_schedule_text(now))
     if now.sleep_schedule:
         output.print_line(_explain_schedule(now.sleep_schedule))
@@ -422,7 +425,7 @@ def _schedule_from_render_times(text: str) -> AnyJson:
     if text in PRESETS:
         if not PRESETS[text].is_active:
             return {"is_active": False}  # keep its times
-        return dict(msgspec.to_builtins(render_sleep_schedule(PRESETS[text])))
+        return as_plain(render_sleep_schedule(PRESETS[text]))
     start, dash, end = text.replace("\N{EN DASH}", "-").partition("-")
     if not dash or not start.strip() or not end.strip():
         raise Refused(

@@ -5,6 +5,5 @@ manager can handle. Every call has a time limit, and none is repeated: only the 
 a second attempt is harmless.
 
 `await client.call(routes.FETCH_JOB, job_id)` works for every route and returns its `wire` record,
-so a new route needs nothing here. The named methods, their plain JSON, the records in `answers` and
-the names of all modules are released, and stay as they are.
+so a new route needs nothing here. A named method exists only where it adds to that.
 """

@@ -1,51 +1,15 @@
-"""The records that released methods return. What Flamenco's manager lacks has a default."""
+"""The answers that a worker gets. What Flamenco's manager lacks has a default."""
 
 from typing import Any
 
 import msgspec
 
-from flamenco_p2p.farm.devices import CPU_ALLOWED, NO_DEVICE_NEED, DeviceNeed
+from flamenco_p2p.farm.devices import CPU_ALLOWED, DeviceNeed
 from flamenco_p2p.farm.holds import HoldOrder
 from flamenco_p2p.farm.jobs import PassOrder
 from flamenco_p2p.farm.kept_scenes import SceneOrder
 from flamenco_p2p.wire.blender_versions import BlenderNeed
 from flamenco_p2p.wire.tasks import BatchTask
-
-
-class FarmVersion(msgspec.Struct, frozen=True):
-    """The version of the program, and the name of the farm."""
-
-    version: str
-    shortversion: str = ""
-    name: str = ""
-    git: str = ""
-
-
-class Job(msgspec.Struct, frozen=True):
-    id: str
-    name: str
-    type: str
-    status: str
-    priority: int = 50
-    activity: str = ""
-    steps_completed: int = 0
-    steps_total: int = 0
-    created: str = ""
-    updated: str = ""
-    settings: dict[str, Any] = {}
-    metadata: dict[str, str] = {}
-    summary: dict[str, Any] = {}
-    blender: BlenderNeed | None = None
-    device: DeviceNeed = NO_DEVICE_NEED
-
-
-class TaskLog(msgspec.Struct, frozen=True):
-    """The address of a task's whole log. `url` begins with a slash; `size`: in bytes."""
-
-    task_id: str
-    job_id: str
-    url: str
-    size: int
 
 
 class RegisteredWorker(msgspec.Struct, frozen=True):

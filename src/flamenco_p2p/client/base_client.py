@@ -118,11 +118,6 @@ class BaseClient:
             await self._node.require_same_version(answer.headers)
         return Reply(route, answer.must_be(*route.answers, *route.other_answers))
 
-    async def _json(
-        self, route: Route[Any, Any], *ids: str, body: object = None, **options: Unpack[CallOptions]
-    ) -> AnyJson:
-        return (await self.send(route, *ids, body=body, **options)).answer.read_as(AnyJson)
-
 
 def as_user(token: str) -> dict[str, str]:
     """Return the header that proves a request to come from the user of the node's machine."""
@@ -135,3 +130,8 @@ def as_record[T](plain: object, wanted: type[T]) -> T:
         return parse_answer(as_json(plain), wanted)
     except msgspec.DecodeError as error:
         raise StrangeAnswer("The node", str(error)) from error
+
+
+def as_plain(record: msgspec.Struct) -> AnyJson:
+    """Return a record as the API sends it, in dictionaries and lists."""
+    return msgspec.json.decode(msgspec.json.encode(record), type=AnyJson)

@@ -7,8 +7,8 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any, NamedTuple, Unpack
 
-import msgspec
-
+from flamenco_p2p import routes
+from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.common.machine.node_search import data_folder_in
@@ -66,14 +66,14 @@ class AsyncFarm:
     ) -> AsyncJob:
         """Submit a .blend with its files, or a job without one; return once the farm has it."""
         new = await script_submission.submit(self._members, file, options)
-        return AsyncJob(self._members, new.data, new.output)
+        return AsyncJob(self._members, new.job, new.output)
 
     async def submit_each(
         self, file: AnyPath, each: Choices, **options: Unpack[SubmitOptions]
     ) -> list[AsyncJob]:
         """Submit a set with a job for each combination, as in `{"camera": "all"}`."""
         jobs = await script_submission.submit_each(self._members, file, each, options)
-        return [AsyncJob(self._members, new.data, new.output) for new in jobs]
+        return [AsyncJob(self._members, new.job, new.output) for new in jobs]
 
     async def submit_files(
         self,
@@ -87,7 +87,7 @@ class AsyncFarm:
         done, causes = await script_submission.submit_files(
             self._members, paths, each, options, changed=changed
         )
-        jobs = [AsyncJob(self._members, new.data, new.output) for new in done.jobs]
+        jobs = [AsyncJob(self._members, new.job, new.output) for new in done.jobs]
         return SubmittedFiles(jobs, dict(done.failed), causes)
 
     async def job(self, name: str) -> AsyncJob:
@@ -95,7 +95,7 @@ class AsyncFarm:
         name = require("name", name, str, "a text")
         if parse_id(name) is None:
             name = (await self.call(lambda farm: find_job_or_deleted(farm, name))).id
-        found = await self.call(lambda farm: farm.job_now(name))
+        found = await self.call(lambda farm: farm.call(routes.FETCH_JOB, name, fresh=True))
         return await AsyncJob(self._members, found).refresh()  # which finds its folder
 
     async def jobs(self, *, status: str | None = "", search: str | None = "") -> list[AsyncJob]:
@@ -120,15 +120,17 @@ class AsyncFarm:
 
     async def job_types(self) -> list[dict[str, Any]]:
         """Return the job types with their settings, as the API describes them."""
-        return await self.call(FarmClient.job_types)
+        listed = await self.call(lambda farm: farm.call(routes.GET_JOB_TYPES))
+        return as_record(listed.job_types, list[AnyJson])
 
     async def workers(self) -> list[Worker]:
         """Return the machines that render."""
-        return msgspec.convert(await self.call(FarmClient.workers), list[Worker])
+        listed = await self.call(lambda farm: farm.call(routes.FETCH_WORKERS))
+        return as_record(listed.workers, list[Worker])
 
     async def status(self) -> str:
         """Return the farm's status, such as "idle" or "active"."""
-        return await self.call(FarmClient.farm_status)
+        return str((await self.call(lambda farm: farm.call(routes.GET_FARM_STATUS))).status)
 
     async def events(self, *topics: str) -> AsyncGenerator[Event]:
         """Yield the events of these topics, or of all, without an end.
@@ -142,5 +144,5 @@ class AsyncFarm:
                 yield event
 
     async def call[T](self, request: Callable[[FarmClient], Awaitable[T]]) -> T:
-        """Use any method of `FarmClient` at a node that answers. The request may be repeated."""
+        """Use the client of the API at a node that answers. The request may be repeated."""
         return await self._members.call(request)

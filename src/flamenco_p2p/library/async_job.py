@@ -5,33 +5,42 @@ import logging
 import math
 import os
 from collections import deque
-from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Mapping, Sequence
 from contextlib import aclosing, suppress
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, Final, Self
 
-import msgspec
 from msgspec import Struct
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.client.base_client import AnyJson, as_record
+from flamenco_p2p.client.base_client import AnyJson, as_plain, as_record
 from flamenco_p2p.client.errors import FarmSaid, suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Conflict, FarmError, Refused, Unknown
 from flamenco_p2p.common.jobs.following import FINAL_STATUSES
 from flamenco_p2p.farm.deadlines import Deadline
+from flamenco_p2p.farm.jobs import JobEdit
+from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.library.arguments import AnyPath, path_text, require, seconds
 from flamenco_p2p.library.job_builder import output_folder
 from flamenco_p2p.library.lookup import deadline_for_api, find_tag_id
 from flamenco_p2p.library.members import Members, follow_job
-from flamenco_p2p.library.results import Say, fetch_job, job_files, read_log, wait_for_results
+from flamenco_p2p.library.results import Say, fetch_job, read_log, wait_for_results
 from flamenco_p2p.library.script_submission import Frames, frames_text, typed_time
 from flamenco_p2p.library.target import local_node_token
 from flamenco_p2p.library.views import why_held_up
 from flamenco_p2p.rules.files.transfer_mode import local_path
-from flamenco_p2p.wire.files.transferred_files import JobFiles
-from flamenco_p2p.wire.jobs import AcceptedSamples, Job
+from flamenco_p2p.wire.jobs import (
+    AcceptedSamples,
+    FramesWanted,
+    Job,
+    JobConditions,
+    JobPriorityChange,
+    JobStatusChange,
+    JobTagChange,
+)
+from flamenco_p2p.wire.route import Route
 
 log = logging.getLogger("flamenco_p2p")
 
@@ -71,8 +80,8 @@ class Worker(Struct, frozen=True):
 class JobFields:
     """A job as it was at the last call that asked the farm for it."""
 
-    data: AnyJson
-    """All fields, as the API returns them."""
+    _record: Job
+    _is_gone: bool  # it is deleted permanently, so the record is the last one that the farm had
     _output: str
 
     def __repr__(self) -> str:
@@ -84,9 +93,13 @@ class JobFields:
     def __hash__(self) -> int:
         return hash(self.id)
 
+    def _copy_from(self, other: JobFields) -> None:
+        self._record, self._is_gone, self._output = other._record, other._is_gone, other._output
+
     @property
-    def _record(self) -> Job:
-        return as_record(self.data, Job)
+    def data(self) -> AnyJson:
+        """All fields, as the API returns them."""
+        return as_plain(self._record) | ({"status": "deleted"} if self._is_gone else {})
 
     @property
     def id(self) -> str:
@@ -101,7 +114,8 @@ class JobFields:
     def status(self) -> str:
         """Flamenco's status, such as "active" or "completed"; or "deleted"."""
         job = self._record
-        return "deleted" if job.binned_at or job.delete_requested_at else str(job.status)
+        is_deleted = self._is_gone or job.binned_at or job.delete_requested_at
+        return "deleted" if is_deleted else str(job.status)
 
     @property
     def is_finished(self) -> bool:
@@ -158,8 +172,9 @@ class JobFields:
 class AsyncJob(JobFields):
     """A job of the farm. Its methods raise `FarmError`."""
 
-    def __init__(self, members: Members, data: AnyJson, output: str = "") -> None:
-        self._members, self.data, self._output = members, data, output
+    def __init__(self, members: Members, job: Job, output: str = "") -> None:
+        self._members, self._record, self._output = members, job, output
+        self._is_gone = False
 
     # Following it
 
@@ -171,9 +186,10 @@ class AsyncJob(JobFields):
 
     async def _load(self, farm: FarmClient) -> None:
         with suppress_status(Unknown.status):
-            self.data = await farm.job_now(self.id)
+            self._record = await farm.call(routes.FETCH_JOB, self.id, fresh=True)
+            self._is_gone = False
             return
-        self.data = self.data | {"status": "deleted"}
+        self._is_gone = True
 
     async def _poll(self) -> bool:
         await self._members.call(self._load, patience_s=math.inf)
@@ -266,7 +282,7 @@ class AsyncJob(JobFields):
         """Learn the output folder of a job that another script on this machine has submitted."""
         if not self._output and (token := await self._token()):
             with suppress(FarmSaid):
-                self._output = (await job_files(farm, self.id, token)).folder or ""
+                self._output = (await farm.job_files(self.id, token)).folder or ""
 
     async def _token(self) -> str | None:
         return await asyncio.to_thread(local_node_token, await self._members.answering())
@@ -282,7 +298,7 @@ class AsyncJob(JobFields):
         target = Path(await asyncio.to_thread(os.path.abspath, path_text("folder", folder)))
 
         async def request(farm: FarmClient) -> list[Path]:
-            if (await job_files(farm, self.id)).way == "shared":
+            if (await farm.job_files(self.id)).way == "shared":
                 if not (place := output_folder(self.settings)):
                     return []
                 raise Refused(
@@ -301,8 +317,10 @@ class AsyncJob(JobFields):
         """Return its tasks: all, or those with a status."""
         status = require("status", status, str | None, 'one status, such as "failed"')
         query = {"status": status} if status else None
-        tasks = await self._members.call(lambda farm: farm.job_tasks(self.id, query))
-        return msgspec.convert(tasks, list[Task])
+        listed = await self._members.call(
+            lambda farm: farm.call(routes.FETCH_JOB_TASKS, self.id, query=query)
+        )
+        return as_record(listed.tasks, list[Task])
 
     async def log(self, task: Task) -> str:
         """Return the whole log of one of its tasks."""
@@ -314,78 +332,75 @@ class AsyncJob(JobFields):
         why = await self._members.call(lambda farm: farm.call(routes.EXPLAIN_WAITING_JOB, self.id))
         files = await self._members.call(lambda farm: farm.job_files(self.id))
         said = [f"{one.sentence} {one.remedy or ''}".rstrip() for one in why.reasons]
-        trouble = as_record(files, JobFiles).delivery_trouble(self.id, is_done=self.is_finished)
+        trouble = files.delivery_trouble(self.id, is_done=self.is_finished)
         return [*filter(None, (*said, trouble))]
 
     # Steering it
 
     async def pause(self) -> Self:
         """Pause it: running frames finish, no others start."""
-        return await self._set_status("pause-requested")
+        return await self._set_status(JobStatus.PAUSE_REQUESTED)
 
     async def resume(self) -> Self:
         """Resume it; this also approves its test frames."""
-        return await self._set_status("queued")
+        return await self._set_status(JobStatus.QUEUED)
 
     async def cancel(self) -> Self:
         """Cancel it at once; rendered frames stay."""
-        return await self._set_status("cancel-requested")
+        return await self._set_status(JobStatus.CANCEL_REQUESTED)
 
     async def requeue(self) -> Self:
         """Render what is missing; everything, if it is completed."""
-        return await self._set_status("requeueing")
+        return await self._set_status(JobStatus.REQUEUEING)
 
     async def render_frames(self, frames: Frames) -> Self:
         """Render these frames again, or add them."""
-        text = frames_text(frames)
-        return await self._change(lambda farm: farm.ask_for_frames(self.id, text))
+        return await self._change(routes.RERENDER_FRAMES, FramesWanted(frames=frames_text(frames)))
 
     async def make_final_video(self) -> Self:
         """Make the final video from the frames of a finished job."""
-        return await self._change(lambda farm: farm.call(routes.MAKE_FINAL_VIDEO, self.id))
+        return await self._change(routes.MAKE_FINAL_VIDEO)
 
     async def set_priority(self, priority: int) -> Self:
         """Set its priority, 0 to 100."""
         priority = require("priority", priority, int, "a number from 0 to 100")
-        return await self._change(lambda farm: farm.set_job_priority(self.id, priority))
+        return await self._change(routes.SET_JOB_PRIORITY, JobPriorityChange(priority=priority))
 
     async def set_note(self, text: str) -> Self:
         """Replace its note: plain text of up to 1,000 characters; "" removes it."""
         text = require("text", text, str, "a text")
-        return await self._change(lambda farm: farm.edit_job(self.id, note=text))
+        return await self._change(routes.EDIT_JOB, JobEdit(note=text))
 
     async def set_done_by(self, time: str | datetime | timedelta | None) -> Self:
         """Set its deadline, such as "8:00"; None removes it."""
-        change = {"done_by": deadline_for_api(typed_time(time) or "")}
-        return await self._change(lambda farm: farm.set_job_conditions(self.id, change))
+        change = JobConditions(done_by=deadline_for_api(typed_time(time) or ""))
+        return await self._change(routes.SET_CONDITIONS, change)
 
     async def accept_samples(self, samples: int) -> Self:
         """Render all its frames with the samples that its `deadline` has `offered`."""
         body = AcceptedSamples(samples=require("samples", samples, int, "a whole number"))
-        return await self._change(lambda farm: farm.call(routes.ACCEPT_SAMPLES, self.id, body=body))
+        return await self._change(routes.ACCEPT_SAMPLES, body)
 
     async def set_tag(self, tag: str | None) -> Self:
         """Give it only to machines with the tag of this name; None: to all."""
         tag = require("tag", tag, str | None, "a text or None")
-
-        async def request(farm: FarmClient) -> None:
-            await farm.set_job_tag(self.id, await find_tag_id(farm, tag) if tag else None)
-
-        return await self._change(request)
+        tag_id = await self._members.call(lambda farm: find_tag_id(farm, tag)) if tag else ""
+        return await self._change(routes.SET_JOB_TAG, JobTagChange(id=tag_id))
 
     async def delete(self) -> Self:
         """Delete it; rendered frames stay. For some days, `restore` brings it back."""
-        return await self._change(lambda farm: farm.bin_job(self.id))
+        return await self._change(routes.SOFT_DELETE_JOB)
 
     async def restore(self) -> Self:
         """Restore it after `delete`."""
-        return await self._change(lambda farm: farm.restore_job(self.id))
+        return await self._change(routes.RESTORE_JOB)
 
-    async def _set_status(self, status: str) -> Self:
-        return await self._change(lambda farm: farm.set_job_status(self.id, status, _REASON))
+    async def _set_status(self, status: JobStatus) -> Self:
+        change = JobStatusChange(status=status, reason=_REASON)
+        return await self._change(routes.SET_JOB_STATUS, change)
 
-    async def _change(self, request: Callable[[FarmClient], Awaitable[object]]) -> Self:
-        await self._members.call(request)
+    async def _change[B](self, route: Route[B, Any], body: B | None = None) -> Self:
+        await self._members.call(lambda farm: farm.call(route, self.id, body=body))
         return await self.refresh()
 
 

@@ -90,7 +90,7 @@ def _question[**P, T](
         try:
             return _run(method(twin, *args, **more))
         finally:
-            job.data, job._output = twin.data, twin._output
+            job._copy_from(twin)
 
     wraps(method)(blocking)
     return blocking
@@ -113,15 +113,18 @@ class Job(JobFields):
     """A job of the farm. Its methods raise `FarmError`."""
 
     def __init__(self, job: AsyncJob) -> None:
-        self._members, self.data, self._output = job._members, job.data, job._output
+        self._members = job._members
+        self._copy_from(job)
 
     def _twin(self) -> AsyncJob:
-        return AsyncJob(self._members, self.data, self._output)
+        twin = AsyncJob(self._members, self._record)
+        twin._copy_from(self)
+        return twin
 
     def changes(self) -> Generator[Job]:
         """Yield the job now and whenever its status or progress changes, until it is finished."""
         for twin in _iterate(self._twin().changes()):
-            self.data = twin.data
+            self._copy_from(twin)
             yield self
 
     refresh = _action(AsyncJob.refresh)
@@ -202,7 +205,7 @@ class Farm:
             _run(self._farm.wait(twins, timeout, give_up=give_up))
         finally:
             for job, twin in zip(listed, twins, strict=True):
-                job.data, job._output = twin.data, twin._output
+                job._copy_from(twin)
         return listed
 
     def job_types(self) -> list[dict[str, Any]]:
@@ -225,5 +228,5 @@ class Farm:
         return _iterate(self._farm.events(*topics))
 
     def call[T](self, request: Callable[[FarmClient], Awaitable[T]]) -> T:
-        """Use any method of `FarmClient` at a node that answers. The request may be repeated."""
+        """Use the client of the API at a node that answers. The request may be repeated."""
         return _run(self._farm.call(request))

@@ -124,5 +124,7 @@ async def _shared_folders(farm: FarmClient) -> list[str]:
     folders = [one.value for one in variables.values() if one.is_twoway]
     settings = (await farm.call(routes.FETCH_SETTINGS)).settings
     if any(one.key == "shared_storage_path" and one.value for one in settings):
-        folders.insert(0, await farm.shared_storage("workers", platform))
+        folders.insert(
+            0, (await farm.call(routes.GET_SHARED_STORAGE, "workers", platform)).location
+        )
     return folders

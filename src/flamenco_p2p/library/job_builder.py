@@ -324,5 +324,6 @@ async def _ask(
         folder = str(await asyncio.to_thread(Path.cwd))
         question = SceneQuestion(blender=blender, folder=folder, request=request)
         async with asyncio.timeout(_READING_LIMIT_S), target.connect() as farm:
-            return (await farm.ask_about_scene(token, question)).answer.encode()
+            reply = await farm.call(routes.ASK_ABOUT_SCENE, body=question, token=token)
+            return reply.answer.encode()
     return b""

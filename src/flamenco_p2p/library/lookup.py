@@ -12,7 +12,7 @@ from typing import Any, Final, Protocol
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.client import errors
-from flamenco_p2p.client.base_client import AnyJson, as_record
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Refused, WrongNode
 from flamenco_p2p.common.jobs.typed_times import parse_deadline, parse_start_time
@@ -38,7 +38,7 @@ async def connected_node(target: TargetNode) -> AsyncIterator[FarmClient]:
     """Yield a client of a node that answers. Raises `Refused` if this machine's does not."""
     async with target.connect() as farm:
         try:
-            await farm.version()
+            await farm.call(routes.GET_VERSION)
         except (errors.FarmUnreachable, errors.StrangeAnswer) as error:
             if target.manager is not None:
                 raise
@@ -85,10 +85,10 @@ def jobs_in(*found: Job | ListedSet) -> list[Job]:
 
 
 async def find_job_or_set(
-    farm: FarmClient, text: str, candidates: list[AnyJson] | None = None
+    farm: FarmClient, text: str, candidates: list[Job] | None = None
 ) -> Job | ListedSet:
     """Like `find_job`; but `last` is the whole set if the newest job is in one."""
-    jobs = as_record(await farm.jobs() if candidates is None else candidates, list[Job])
+    jobs = await farm.jobs() if candidates is None else candidates
     sets = [one for one in fold_sets(jobs) if isinstance(one, ListedSet)]
     if text == "last" and jobs:
         return next((one for one in sets if one.jobs[-1] is jobs[-1]), jobs[-1])
@@ -112,7 +112,7 @@ async def _no_job(farm: FarmClient, text: str, searched: Sequence[Job]) -> NoMat
         queries.append({})
     for query in queries:
         with suppress(Refused):
-            jobs = as_record(await farm.jobs(query), list[Job])
+            jobs = await farm.jobs(query)
             newest = {one.name: one for one in jobs}  # of several versions, any tells the state
             sets = [one for one in fold_sets(jobs) if isinstance(one, ListedSet)]
             named = next((one for one in sets if text in (one.id, one.name)), newest.get(text))
@@ -128,12 +128,12 @@ async def _no_job(farm: FarmClient, text: str, searched: Sequence[Job]) -> NoMat
     return NoMatch("job", text)
 
 
-async def find_job(farm: FarmClient, text: str, candidates: list[AnyJson] | None = None) -> Job:
+async def find_job(farm: FarmClient, text: str, candidates: list[Job] | None = None) -> Job:
     """Return the job that `text` names: `last`, a name, an id or its beginning.
 
     Search `candidates`, or else all jobs that are not deleted. Raises `Refused`.
     """
-    jobs = as_record(await farm.jobs() if candidates is None else candidates, list[Job])
+    jobs = await farm.jobs() if candidates is None else candidates
     if text == "last" and jobs:
         return jobs[-1]
     try:
@@ -158,10 +158,14 @@ async def find_tag_id(farm: FarmClient, text: str) -> str:
     return match_one(text, "tag", (await farm.call(routes.FETCH_TAGS)).tags).id or ""
 
 
-async def find_job_type(farm: FarmClient, name: str) -> dict[str, Any]:
+async def job_types(farm: FarmClient) -> list[AvailableJobType]:
+    return as_record((await farm.call(routes.GET_JOB_TYPES)).job_types, list[AvailableJobType])
+
+
+async def find_job_type(farm: FarmClient, name: str) -> AvailableJobType:
     with errors.suppress_status(404):
-        return await farm.job_type(name)
-    listed = as_record(await farm.job_types(), list[AvailableJobType])
+        return await farm.call(routes.GET_JOB_TYPE, name)
+    listed = await job_types(farm)
     known = ", ".join(job_type.name for job_type in listed)
     raise Refused(
         f"The farm has no job type “{name}”.",

@@ -34,7 +34,7 @@ from flamenco_p2p.wire.submissions import (
 
 OnProgress = Callable[[Submission], None]
 
-_LONG_POLL_S: Final = 10
+_LONG_POLL: Final = {"Prefer": "wait=10"}
 _RESTART_TIMEOUT_S: Final = 60.0
 
 
@@ -42,7 +42,7 @@ async def run_preflight(target: TargetNode, request: PreflightWanted) -> Preflig
     """Check a .blend and the files that it uses, without submitting it."""
     if (token := await asyncio.to_thread(local_node_token, target)) is not None:
         async with target.connect() as farm:
-            return await farm.preflight(token, request)
+            return await farm.call(routes.PREFLIGHT, body=request, token=token)
     from flamenco_p2p.library import direct_submission
 
     return await direct_submission.run_preflight(target, request)
@@ -68,7 +68,7 @@ async def find_existing_output(target: TargetNode, wanted: ExistingOutputWanted)
     try:
         if (token := await asyncio.to_thread(local_node_token, target)) is not None:
             async with target.connect() as farm:
-                return await farm.existing_output(token, wanted)
+                return await farm.call(routes.FIND_EXISTING_OUTPUT, body=wanted, token=token)
         from flamenco_p2p.library import direct_submission
 
         return await direct_submission.find_existing_output(target, wanted)
@@ -106,12 +106,14 @@ async def submit_scene(
 
     async def begin() -> Submission:
         async with _connect(target) as (farm, token):
-            return await farm.begin_submission(token, request, key)
+            return await farm.call(routes.SUBMIT, body=request, token=token, key=key)
 
     async def progress(id_: str) -> Submission | None:
         with suppress_status(404):
             async with _connect(target) as (farm, token):
-                return await farm.submission(token, id_, _LONG_POLL_S)
+                return await farm.call(
+                    routes.FETCH_SUBMISSION, id_, token=token, headers=_LONG_POLL
+                )
         return None
 
     pauses = partial(pauses_for, _RESTART_TIMEOUT_S)
@@ -121,7 +123,7 @@ async def submit_scene(
     except asyncio.CancelledError:
         with suppress(FarmError):
             async with _connect(target) as (farm, token):
-                await farm.abort_submission(token, key)
+                await farm.call(routes.ABORT_SUBMISSION, key, token=token)
         raise
 
 

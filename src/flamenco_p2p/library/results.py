@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Final
 
 from flamenco_p2p import routes
-from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid, optional_request
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError, Refused
@@ -41,10 +40,6 @@ _POLL_INTERVAL_S: Final = 0.5
 Say = Callable[[str], None]
 
 
-async def job_files(farm: FarmClient, job: str, token: str = "") -> wire.JobFiles:
-    return as_record(await farm.job_files(job, token), wire.JobFiles)
-
-
 async def wait_for_results(
     target: Connectable, job: str, folder: str, notice: Say, say: Say
 ) -> None:
@@ -57,7 +52,7 @@ async def wait_for_results(
         files = None
         try:
             async with target.connect() as farm:
-                files = await job_files(farm, job)
+                files = await farm.job_files(job)
                 if files.way == "shared" or not files.outputs or not folder:
                     return
                 if not files.home or not files.home.online:
@@ -89,8 +84,7 @@ async def result_folder(farm: FarmClient, job: str, output: str, expected: str) 
     """
     paths = []
     async with aclosing(farm.job_outputs(job)) as results:
-        async for result in results:
-            made = as_record(result, wire.MadeFile)
+        async for made in results:
             paths.append(made.saved_as or made.path)
             if len(paths) == _RESULTS_TO_LOCATE:
                 break
@@ -106,7 +100,7 @@ async def fetch_job(
     say: Say,
 ) -> FetchCount:
     """Download the results of a job for a person. `token`: of this machine's own node."""
-    files, is_final = await job_files(farm, job.id), job.status in FINAL_STATUSES
+    files, is_final = await farm.job_files(job.id), job.status in FINAL_STATUSES
     release_copies = not files.home and is_final
     try:
         fetched = await fetch_results(
@@ -119,7 +113,7 @@ async def fetch_job(
         ) from error
     if token and is_final:
         with optional_request("Warnings about the job's folder were not cleared.", say):
-            await farm.forget_lost_folder(job.id, token)
+            await farm.call(routes.FORGET_LOST_FOLDER, job.id, token=token)
     return fetched
 
 
@@ -138,8 +132,7 @@ async def fetch_results(
     """
     newest: dict[str, wire.MadeFile] = {}
     undelivered: dict[str, int] = {}
-    async for plain in farm.job_outputs(job):
-        output = as_record(plain, wire.MadeFile)
+    async for output in farm.job_outputs(job):
         if output.path not in newest or newest[output.path].at < output.at:
             newest[output.path] = output
         if not output.home:
@@ -175,7 +168,9 @@ async def _report_delivered(farm: FarmClient, job: str, tasks: Mapping[str, int]
         for task, epoch in tasks.items()
     ]
     for part in batched(delivered, wire.MAX_AT_ONCE):
-        await farm.tell_holdings(wire.Holdings(node=node, held=list(part)))
+        await farm.call(
+            routes.REPORT_FILE_LOCATIONS, body=wire.Holdings(node=node, held=list(part))
+        )
 
 
 async def read_log(farm: FarmClient, task: str) -> str:

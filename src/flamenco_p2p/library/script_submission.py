@@ -42,6 +42,7 @@ from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.frames.overrides import check_overrides
 from flamenco_p2p.system import drives
 from flamenco_p2p.system.background import background
+from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.submissions import Submission, SubmissionWanted, WantedWay
 
 _PROBE_INTERVAL_S: Final = 1.0
@@ -194,10 +195,10 @@ class _AnyMember(Submitter):
     async def call[T](self, request: Callable[[FarmClient], Awaitable[T]]) -> T:
         return await self._members.call(request)
 
-    async def send_job(self, job: dict[str, Any]) -> dict[str, Any]:
+    async def send_job(self, job: dict[str, Any]) -> Job:
         key = format_id(clock.fresh_job_id())
         reply = await self.call(lambda farm: farm.send(routes.SUBMIT_JOB, body=job, key=key))
-        return await self.call(lambda farm: farm.job_now(reply.record.id))
+        return await self.fetch_job(reply.record.id)
 
     async def send_files(self, wanted: SubmissionWanted) -> Submission:
         key = format_id(clock.fresh_job_id())

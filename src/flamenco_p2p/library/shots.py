@@ -12,12 +12,10 @@ from contextlib import closing
 from dataclasses import dataclass, field, replace
 from functools import partial
 from graphlib import CycleError, TopologicalSorter
-from operator import methodcaller
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from flamenco_p2p import clock
-from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError, Refused
 from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE, default_output_root
@@ -120,9 +118,8 @@ class Shots:
         """
         self._checks_in_full = in_full
         submitter, request = self._submitter, self._request
-        found = await submitter.call(lambda farm: find_job_type(farm, request.job_type))
+        job_type = await submitter.call(lambda farm: find_job_type(farm, request.job_type))
         if changed:
-            job_type = as_record(found, AvailableJobType)
             await submitter.call(lambda farm: self._compare(farm, job_type))
         scan = partial(self._scan, after=await submitter.awaited_jobs(request))
         libraries = self._remove_libraries()  # known from the records, so not even scanned
@@ -173,7 +170,7 @@ class Shots:
         """Return the earlier jobs that are up to date, but were not completed at the check."""
         current = (one for shot in self.shots for one in shot.current)
         return [
-            Submitted(await self._submitter.call(methodcaller("job_now", one.job_id)), one.output)
+            Submitted(await self._submitter.fetch_job(one.job_id), one.output)
             for one in current
             if one.job_id in self._unfinished
         ]

@@ -9,14 +9,14 @@ import json
 import logging
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property, partial
+from functools import partial
 from pathlib import Path
 
 import msgspec
 from msgspec import UNSET, Raw, structs
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.client.base_client import AnyJson, as_record
+from flamenco_p2p.client.base_client import AnyJson, as_plain, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.common.jobs.new_job import SCRIPT_JOB_TYPE
@@ -55,14 +55,10 @@ log = logging.getLogger("flamenco_p2p")
 class Submitted:
     """A new job, and where its results go."""
 
-    data: AnyJson  # the job as the API returns it
+    job: Job
     output: str = ""  # the folder on this machine to which results are delivered
     transfer_reason: str = ""  # a sentence on how machines get its files, if that is unusual
     backups: int = 0  # files in its output's place that will be renamed
-
-    @cached_property
-    def job(self) -> Job:
-        return as_record(self.data, Job)
 
     @property
     def folder(self) -> str:
@@ -71,10 +67,10 @@ class Submitted:
         return local_path(job_builder.output_folder(settings) or "", self.output)
 
 
-def with_local_paths(job: object, output: str) -> AnyJson:
+def with_local_paths(job: Job, output: str) -> AnyJson:
     """Return a job of the API with this machine's paths of its results."""
-    shown: AnyJson = msgspec.to_builtins(job)
-    settings = shown.get("settings", {})
+    shown = as_plain(job)
+    settings = shown["settings"]
     for key, value in settings.items():
         if isinstance(value, str):
             settings[key] = local_path(value, output)
@@ -149,9 +145,9 @@ class Submitter:
             self.inform(note)
         if done.changes:
             self.show_changes(done.changes, job["name"] if job.get("set") else "")
-        data = await self.call(lambda farm: farm.job_now(done.job_id or ""))
+        new = await self.fetch_job(done.job_id or "")
         why = "" if done.is_usual_way else done.why
-        return Submitted(data, done.output or "", why, len(others))
+        return Submitted(new, done.output or "", why, len(others))
 
     async def build_job(
         self, request: JobRequest, scene: OpenScene | None, combination: Combination | None = None
@@ -280,12 +276,16 @@ class Submitter:
         async with connected_node(self.target) as farm:
             return await request(farm)
 
-    async def send_job(self, job: AnyJson) -> AnyJson:
+    async def fetch_job(self, job_id: str) -> Job:
+        """Return a job with the changes that any node has confirmed."""
+        return await self.call(lambda farm: farm.call(routes.FETCH_JOB, job_id, fresh=True))
+
+    async def send_job(self, job: AnyJson) -> Job:
         """Submit a job without files; return it as the farm has it."""
         key = format_id(clock.fresh_job_id())  # a repeated request makes no second job
         async with connected_node(self.target) as farm:
             send = partial(farm.send, routes.SUBMIT_JOB, body=job, key=key)
-            return dict((await retry_while_unavailable(send, self.warn)).json)
+            return (await retry_while_unavailable(send, self.warn)).record
 
     async def send_files(self, wanted: SubmissionWanted) -> Submission:
         return await submit_scene(self.target, wanted, self.show_progress)
@@ -341,7 +341,7 @@ async def _look_up_names(
             if conditions.setdefault(key, value) != value:
                 raise TypeError(f"{key} is given twice: by itself, and in conditions.")
     tag = request.tag and await find_tag_id(farm, request.tag)
-    job_type = as_record(await find_job_type(farm, request.job_type), AvailableJobType)
+    job_type = await find_job_type(farm, request.job_type)
     if "whole_shot_first" in request.settings.keys() - {one.key for one in job_type.settings}:
         settings = dict(request.settings)
         if settings.pop("whole_shot_first") != str(False):

@@ -5,7 +5,6 @@ The submission decides that again, from the files that it has stored; comparison
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from operator import methodcaller
 
 from flamenco_p2p.common.errors import FarmError, Refused
 from flamenco_p2p.library.node_submission import find_changed_frames
@@ -48,8 +47,8 @@ async def compare_with_earlier(
         if changes.is_current or not will_submit:
             submitter.show_changes(changes, name if len(planned) > 1 else "")
         if changes.is_current:
-            data = await submitter.call(methodcaller("job_now", changes.job_id))
-            found.current.append(Submitted(data, one.output_folder))
+            job = await submitter.fetch_job(changes.job_id)
+            found.current.append(Submitted(job, one.output_folder))
         else:
             found.due.append(replace(one, changes=changes))
     return found

@@ -49,6 +49,7 @@ from flamenco_p2p.submit.file_upload import Progress
 from flamenco_p2p.submit.job_sources import JobSources
 from flamenco_p2p.system import disk, drives
 from flamenco_p2p.wire.files.checkout_manifest import ManifestFile
+from flamenco_p2p.wire.files.transferred_files import MadeFile
 from flamenco_p2p.wire.json import decode
 
 # The farm marks a result by a checksum in its timestamp, which may shift the time by this much.
@@ -164,7 +165,7 @@ class KeptFrameFiles:
         keep, context = self._keep, self._context
         async with FarmClient(context.url()) as farm:
             earlier = await farm.call(routes.FETCH_FINISHED_FRAMES, job_id, fresh=True)
-            made = {one["path"]: one async for one in farm.job_outputs(job_id)}
+            made = {one.path: one async for one in farm.job_outputs(job_id)}
         folder = await asyncio.to_thread(self._earlier_folder, job_id)
         old = _absolute(earlier.settings, folder or OUTPUTS_REFERENCE)
         if not earlier.frames or not rules.has_same_files(old, new):
@@ -187,7 +188,7 @@ class KeptFrameFiles:
             if frame.paths:
                 return _shared_files(frame, targets)
             pairs = zip(frame.results, targets, strict=True)
-            return [_delivered_file(folder, made.get(one.path, {}), one, at) for one, at in pairs]
+            return [_delivered_file(folder, made.get(one.path), one, at) for one, at in pairs]
 
         def look_at_all() -> dict[int, list[_OldFile]]:
             seen = {frame: look(one) for frame, one in drives.each(origins.items())}
@@ -376,15 +377,16 @@ def _absolute(settings: Mapping[str, Any], folder: str) -> AnyJson:
     return {**settings, **{key: one.replace(OUTPUTS_REFERENCE, root) for key, one in texts.items()}}
 
 
-def _delivered_file(folder: str, made: AnyJson, result: OutputFile, target: str) -> _OldFile | None:
+def _delivered_file(
+    folder: str, made: MadeFile | None, result: OutputFile, target: str
+) -> _OldFile | None:
     """Locate an earlier job's result; return None if people have removed it. Blocks.
 
     `made` is the result's entry in the API's list of outputs.
     """
-    is_away = any(map(made.get, ("in_video", "replaced", "other_version")))
-    if is_away or not (folder and made.get("home")):
+    if not (folder and made and made.home) or made.in_video or made.replaced or made.other_version:
         return _OldFile(None, result.blob, target)
-    source = _present(f"{folder}/{made.get('saved_as', result.path)}")
+    source = _present(f"{folder}/{made.saved_as or result.path}")
     return _OldFile(source, result.blob, target) if source else None
 
 

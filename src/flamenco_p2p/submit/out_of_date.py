@@ -20,7 +20,6 @@ import msgspec
 from msgspec import UNSET, structs
 
 from flamenco_p2p import routes
-from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.frames.keys import is_same_shot
@@ -342,14 +341,13 @@ class Comparison:
             # The job's own results, such as a video in a copied folder, are no changed inputs.
             with suppress_status(404):
                 async for made in self.farm.job_outputs(source.job_id):
-                    changed.pop(path_key(f"{source.output}/{made['path']}"), None)
+                    changed.pop(path_key(f"{source.output}/{made.path}"), None)
         return causes, changed
 
     async def _awaited_results(self, source: JobSource, read: JobSource) -> _AwaitedResults:
         made: dict[str, list[MadeFile]] = {}
         if read.output and await self.status(read.job_id) != "deleted":
-            async for listed in self.farm.job_outputs(read.job_id):
-                one = as_record(listed, MadeFile)
+            async for one in self.farm.job_outputs(read.job_id):
                 made.setdefault(path_key(f"{read.output}/{one.path}"), []).append(one)
         is_whole = bool(made) and await self.status(read.job_id) == "completed"
         return _AwaitedResults(result_folders(read), await self._ended_s(source), made, is_whole)
@@ -420,7 +418,7 @@ class Comparison:
         """
         if (ended_s := await self._ended_s(source)) == math.inf:
             return ended_s
-        made = [as_record(one, MadeFile) async for one in self.farm.job_outputs(source.job_id)]
+        made = [one async for one in self.farm.job_outputs(source.job_id)]
         newest = {one.path: one.at / 1000 for one in sorted(made, key=lambda one: one.at)}
         return min(newest.values(), default=ended_s)
 
@@ -509,7 +507,7 @@ class Comparison:
             return _SKIPPED_MISSING
         if not source.output:
             return MISSING if await drives.run(folder, missing_in_shared_folder, source) else ""
-        made = [as_record(one, MadeFile) async for one in self.farm.job_outputs(source.job_id)]
+        made = [one async for one in self.farm.job_outputs(source.job_id)]
         newest = {one.path: one for one in sorted(made, key=lambda one: one.at)}
         frames = source.folders[0] if source.has_own_folder else Path(source.output_path).parent
         tests = f"{Path(frames).as_posix()}/test"

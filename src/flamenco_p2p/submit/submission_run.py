@@ -74,6 +74,7 @@ from flamenco_p2p.submit.scene_output import add_scene_output
 from flamenco_p2p.submit.shared_files import shared_files
 from flamenco_p2p.system import drives
 from flamenco_p2p.wire import submissions as wire
+from flamenco_p2p.wire.files.transferred_files import HeldThing, Holdings
 from flamenco_p2p.wire.jobs import MAX_WARNINGS, parse_submitted_job
 from flamenco_p2p.wire.json import BadBody
 
@@ -348,7 +349,10 @@ class SubmissionRun:
                 script = (await farm.script_digests()).get(job["type"], "")
             job_id, files = reply.record.id, job.get("storage", {}).get("files")
             if files and "home" not in files:
-                await self._retry(lambda: farm.report_job_files(self._context.target.node, job_id))
+                held = Holdings(
+                    node=self._context.target.node, held=[HeldThing(job_id=job_id, how="held")]
+                )
+                await self._retry(lambda: farm.call(routes.REPORT_FILE_LOCATIONS, body=held))
             self._source = await asyncio.to_thread(
                 job_sources.source_of, reply.record, self._request, scan, self._stored,
                 output=self._output, temporary=self._folder, scanned_ms=self._began_ms,
@@ -356,7 +360,7 @@ class SubmissionRun:
             )  # fmt: skip
             await self._record(job_sources.HASHED_AT_ONCE_BYTES)
             if self.state == "aborted":
-                await self._retry(lambda: farm.delete_job(job_id))
+                await self._retry(lambda: farm.call(routes.DELETE_JOB, job_id))
         return job_id
 
     async def _retry[T](self, request: Callable[[], Awaitable[T]]) -> T:

@@ -20,7 +20,7 @@ from itertools import filterfalse, islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError, TemporarilyUnavailable
 from flamenco_p2p.common.units import size_text
@@ -416,7 +416,8 @@ class LocationReporter:
         ):
             for start in range(0, len(locations) or 1, MAX_AT_ONCE):
                 page = [render_held(each) for each in locations[start : start + MAX_AT_ONCE]]
-                await farm.tell_holdings(Holdings(node=format_id(self._node), held=page))
+                holdings = Holdings(node=format_id(self._node), held=page)
+                await farm.call(routes.REPORT_FILE_LOCATIONS, body=holdings)
 
     async def sync(self) -> bool:
         """Send queued reports; return whether this node's copy of the farm's tables is current."""

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from flamenco_p2p import __version__
+from flamenco_p2p import __version__, routes
 from flamenco_p2p.cli.doctor import inspect_machine
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.machine.node_search import read_address
@@ -203,7 +203,7 @@ def process(
 
 async def fetch_report(url: str) -> Any:
     async with FarmClient(url) as farm:
-        return await farm.farm_update()
+        return (await farm.send(routes.FETCH_UPDATE)).json
 
 
 def command(folder: Path, *words: str) -> str:

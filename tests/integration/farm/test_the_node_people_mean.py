@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p import routes
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.machine.node_search import ADDRESS_FILE
 from flamenco_p2p.data_folder import DataFolder
@@ -28,7 +29,7 @@ async def test_a_command_never_reaches_another_node_than_the_one_that_people_nam
             async with connected_node(TargetNode(killed, is_named=True)):
                 pass
         async with connected_node(TargetNode(tmp_path / "other", is_named=True)) as farm:
-            assert (await farm.version()).name
+            assert (await farm.call(routes.GET_VERSION)).name
 
 
 def _create(folder: Path) -> None:
@@ -39,7 +40,9 @@ def _create(folder: Path) -> None:
 
 async def test_no_farm_takes_over_a_node_that_founds_its_own(tmp_path: Path) -> None:
     async with node(tmp_path, "old", farm="Studio") as old, FarmClient(old.url) as farm:
-        await farm.change_settings({"task_fail_after_softfail_count": 4})  # it is used from now on
+        await farm.call(
+            routes.CHANGE_SETTINGS, body={"task_fail_after_softfail_count": 4}
+        )  # it is used from now on
     async with (
         node(tmp_path, "new", farm="Studio") as new,
         node(tmp_path, "old", farm="Studio", join=new) as old,

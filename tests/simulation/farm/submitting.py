@@ -138,7 +138,7 @@ class _Client:
 
     async def job_outputs(self, job_id):
         page = await fetch_job_outputs(SimpleNamespace(query={}), self._node, parse_id(job_id))
-        for output in msgspec.to_builtins(page.outputs):
+        for output in page.outputs:
             yield output
 
 

@@ -1,17 +1,19 @@
 """Finding nodes, jobs and tasks by what people type."""
 
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from flamenco_p2p import routes
 from flamenco_p2p.cli.farm_requests import find_task, tasks_by_id
 from flamenco_p2p.cli.target import TargetNode
+from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmUnreachable
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.library.lookup import connected_node, find_job
+from flamenco_p2p.wire.route import Query, Route
 
 OLD = "01a209b1-5dea-73b8-856d-e61c4e000000"
 NEW = "01a209b2-5587-71a8-b752-af7df7000000"
@@ -20,13 +22,14 @@ NEW = "01a209b2-5587-71a8-b752-af7df7000000"
 class FakeFarm(FarmClient):
     """Answers from lists, without a network."""
 
-    async def jobs(self, query: Mapping[str, str | int] | None = None) -> list[dict[str, Any]]:
-        return [{"id": OLD, "name": "orrery"}, {"id": NEW, "name": "moon"}]
+    async def call(self, route: Route[Any, Any], *ids: str, query: Query | None = None) -> Any:
+        if route is routes.FETCH_JOBS:
+            answer = {"jobs": [{"id": OLD, "name": "orrery"}, {"id": NEW, "name": "moon"}]}
+        else:
+            answer = {"tasks": self._tasks(*ids, query or {})}
+        return as_record(answer, route.answers[200])
 
-    async def job_tasks(
-        self, job: str, query: Mapping[str, str | int] | None = None
-    ) -> list[dict[str, Any]]:
-        query = query or {}
+    def _tasks(self, job: str, query: Query) -> list[dict[str, Any]]:
         assert query or job == OLD, "only the beginning of an id needs all tasks"
         tasks: list[dict[str, Any]] = [
             {"id": f"{job[:30]}{no:06x}", "name": name, "index_in_job": no}

@@ -1,17 +1,20 @@
 """`settings` and `variables`, with a fake farm."""
 
 import json
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from click.testing import CliRunner, Result
 
+from flamenco_p2p import routes
 from flamenco_p2p.cli.program import program
 from flamenco_p2p.cli.settings import changed_variable
-from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.client.base_client import as_plain, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.wire.configuration import ShownVariable
+from flamenco_p2p.wire.route import Route
 
 KINDS = {
     "worker_timeout": ("duration", "1m0s"), "tries": ("count", 3), "shaman.enabled": ("flag", True),
@@ -25,7 +28,7 @@ class FakeSettings:
     def __init__(self) -> None:
         self.kept: dict[str, Any] = {}
 
-    async def settings(self) -> list[dict[str, Any]]:
+    def settings(self) -> list[dict[str, Any]]:
         return [
             {
                 "key": key, "value": self.kept.get(key, default), "default": default,
@@ -35,7 +38,7 @@ class FakeSettings:
             for key, (kind, default) in KINDS.items()
         ]  # fmt: skip
 
-    async def variables(self) -> list[dict[str, Any]]:
+    def variables(self) -> list[dict[str, Any]]:
         given = {"blender": {"is_twoway": False, "values": [{"platform": "all", "value": "b"}]}}
         kept = {
             key.removeprefix("variables."): value
@@ -47,7 +50,7 @@ class FakeSettings:
             for name, value in (given | kept).items()
         ]
 
-    async def change_settings(self, values: dict[str, Any]) -> None:
+    def change_settings(self, values: dict[str, Any]) -> None:
         if values.get("manager_name") == "bad":
             raise FarmSaid(400, "It cannot be this.")
         for key, value in values.items():
@@ -60,13 +63,15 @@ class FakeSettings:
 def fake(monkeypatch: pytest.MonkeyPatch) -> FakeSettings:
     fake = FakeSettings()
 
-    async def version(_: FarmClient) -> None:
-        return None
+    async def send(_: FarmClient, route: Route[Any, Any], body: Any = None) -> Any:
+        if route is routes.CHANGE_SETTINGS:
+            fake.change_settings(body)
+            return SimpleNamespace(record=None)
+        answer = {"version": "1", "settings": fake.settings(), "variables": fake.variables()}
+        record = as_record(answer, route.answers[200])
+        return SimpleNamespace(record=record, json=as_plain(record))
 
-    monkeypatch.setattr(FarmClient, "version", version)
-    for name in ("settings", "variables", "change_settings"):
-        answer = getattr(fake, name)
-        monkeypatch.setattr(FarmClient, name, lambda _, *given, answer=answer: answer(*given))
+    monkeypatch.setattr(FarmClient, "send", send)
     return fake
 
 

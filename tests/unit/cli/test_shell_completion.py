@@ -1,5 +1,6 @@
 """Shell completion: which names it offers, with and without a node."""
 
+import asyncio
 from collections.abc import Callable
 from typing import Any
 
@@ -7,7 +8,10 @@ import click
 import pytest
 
 from flamenco_p2p.cli import options
+from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.wire.route import Route
 
 Complete = Callable[[click.Context, click.Parameter, str], list[str]]
 CONTEXT = click.Context(click.Command("test"))
@@ -15,12 +19,15 @@ PARAMETER = click.Argument(["name"])
 
 
 def answer_with(monkeypatch: pytest.MonkeyPatch, answer: list[dict[str, Any]] | Exception) -> None:
-    def call_node(*_: object) -> list[dict[str, Any]]:
+    async def call(route: Route[None, Any], **_: object) -> object:
         if isinstance(answer, Exception):
             raise answer
-        return answer
+        listing = route.answers[200]
+        return as_record({listing.__struct_fields__[0]: answer}, listing)
 
-    monkeypatch.setattr(options, "call_node", call_node)
+    farm = FarmClient("http://127.0.0.1:1")
+    monkeypatch.setattr(farm, "call", call)
+    monkeypatch.setattr(options, "call_node", lambda _, request: asyncio.run(request(farm)))
 
 
 def test_jobs_are_completed_by_unique_name_or_id(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,7 +9,6 @@ import pytest
 from aiohttp import web
 
 from flamenco_p2p import __version__, routes
-from flamenco_p2p.client.answers import FarmVersion, Job
 from flamenco_p2p.client.errors import FarmSaid, FarmUnreachable, StrangeAnswer
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import OtherVersion
@@ -59,8 +58,8 @@ async def test_a_job_is_submitted_unchanged_with_its_idempotency_key(
     server: Server, farm: FarmClient
 ) -> None:
     server.answers["POST", "/api/v3/jobs"] = (200, msgspec.json.encode(JOB))
-    job = await farm.submit_job(b'{"name": "shot"}', idempotency_key="key-1")
-    assert job.id == "j"
+    reply = await farm.send(routes.SUBMIT_JOB, body=b'{"name": "shot"}', key="key-1")
+    assert reply.record.id == "j"
     assert server.requests == [("POST", "/api/v3/jobs", b'{"name": "shot"}')]
     assert server.headers["Idempotency-Key"] == "key-1"
     assert server.headers["Content-Type"] == "application/json"
@@ -93,8 +92,8 @@ async def test_flamencos_manager_is_asked_for_its_version_once_and_then_used(
 async def test_a_missing_log_is_none(server: Server, farm: FarmClient) -> None:
     for path in ("/api/v3/tasks/t/log", "/api/v3/tasks/t/logtail"):
         server.answers["GET", path] = (204, b"")
-    assert await farm.task_log("t") is None
-    assert await farm.task_log_tail("t") == ""
+    assert await farm.call(routes.FETCH_TASK_LOG_INFO, "t") is None
+    assert await farm.call(routes.FETCH_TASK_LOG_TAIL, "t") is None
 
 
 async def test_a_log_is_read_completely(server: Server, farm: FarmClient) -> None:
@@ -105,27 +104,27 @@ async def test_a_log_is_read_completely(server: Server, farm: FarmClient) -> Non
 
 async def test_an_error_contains_the_farms_message(farm: FarmClient) -> None:
     with pytest.raises(FarmSaid, match="There is no such thing") as refusal:
-        await farm.job("j")
+        await farm.call(routes.FETCH_JOB, "j")
     assert refusal.value.answered == 404
 
 
 async def test_an_error_without_a_message_gets_one(server: Server, farm: FarmClient) -> None:
     server.answers["GET", "/api/v3/jobs/j"] = (502, b"<html>")
     with pytest.raises(FarmSaid, match="status 502"):
-        await farm.job("j")
+        await farm.call(routes.FETCH_JOB, "j")
 
 
 async def test_an_invalid_answer_is_a_different_error(server: Server, farm: FarmClient) -> None:
     server.answers["GET", "/api/v3/jobs/j"] = (200, b"<html>hello</html>")
     with pytest.raises(StrangeAnswer):
-        await farm.job("j")
+        await farm.call(routes.FETCH_JOB, "j")
 
 
 async def test_an_unreachable_node_is_an_error_with_a_remedy(free_port: int) -> None:
     address = f"127.0.0.1:{free_port}"
     async with FarmClient(address) as farm:
         with pytest.raises(FarmUnreachable, match=address) as error:
-            await farm.version()
+            await farm.call(routes.GET_VERSION)
     assert error.value.remedy == "Start the node with `flamenco-p2p`."
 
 
@@ -144,8 +143,7 @@ async def test_a_reply_keeps_what_another_version_has_sent(
     server.answers["GET", "/api/v3/version"] = (200, b'{"version": "3.9"}')
     reply = await farm.send(routes.FETCH_JOB, "j")
     assert (reply.json, reply.record.name) == (JOB, "shot")
-    assert await farm.job("j") == Job("j", "shot", "echo-sleep-test", "queued")
-    assert await farm.version() == FarmVersion("3.9")
+    assert (await farm.call(routes.GET_VERSION)).version == "3.9"
 
 
 @pytest.mark.parametrize("is_own_first", [False, True])
@@ -162,4 +160,4 @@ async def test_a_changed_result_is_known_if_one_of_two_answers_is_the_managers(
     app = web.Application()
     app.router.add_get(routes.FETCH_JOB_OUTPUTS.path, handle)
     async with served(app) as url, FarmClient(url) as client:
-        assert [one.get("changed") async for one in client.job_outputs("job")] == [True]
+        assert [one.changed async for one in client.job_outputs("job")] == [True]

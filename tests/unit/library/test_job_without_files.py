@@ -18,14 +18,14 @@ class Flaky(FarmClient):
         super().__init__("http://127.0.0.1:1")
         self.lost, self.error, self.keys = lost, error, list[str | None]()
 
-    async def version(self) -> None:
+    async def call(self, _route: object) -> None:
         """Answer the check that a node runs."""
 
     async def send(self, _route: object, *, body: object, key: str) -> object:
         self.keys.append(key)
         if len(self.keys) <= self.lost:
             raise self.error
-        return SimpleNamespace(json={"id": "1"})
+        return SimpleNamespace(record="the job")
 
 
 async def submit_job(farm: Flaky, warn: Callable[[str], None]) -> object:
@@ -36,7 +36,7 @@ async def submit_job(farm: Flaky, warn: Callable[[str], None]) -> object:
 
 async def test_a_submission_is_repeated_with_the_same_key_after_a_lost_answer() -> None:
     farm, messages = Flaky(1, FarmUnreachable("http://x", "cut off")), list[str]()
-    assert await submit_job(farm, messages.append) == {"id": "1"}
+    assert await submit_job(farm, messages.append) == "the job"
     assert len(farm.keys) == 2
     assert farm.keys[0] is not None
     assert farm.keys[0] == farm.keys[1]

@@ -11,8 +11,6 @@ from flamenco_p2p.cli.farm_requests import call, call_farm
 from flamenco_p2p.cli.options import condition_options, farm_options, job_argument
 from flamenco_p2p.cli.output import exit_if_json, print_line, print_lines
 from flamenco_p2p.cli.summary import label, notice_lines, state_phrase
-from flamenco_p2p.client.base_client import as_record
-from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.text import count_noun, is_or_has, list_some
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_views import Topic
@@ -38,7 +36,7 @@ def conditions(*, job: Job, conditions: TypedConditions, remove_all: bool) -> No
     # Older farms refuse `done_by`.
     none = _NONE | ({"done_by": ""} if job.conditions and job.conditions.done_by else {})
     if change := (none if remove_all else {}) | call_farm(conditions.for_api):
-        call_farm(FarmClient.set_job_conditions, job.id, change)
+        call_farm(lambda farm: farm.send(routes.SET_CONDITIONS, job.id, body=change))
     _print(job.id)
 
 
@@ -56,9 +54,8 @@ def continue_anyway(*, job: Job) -> None:
 
 
 def _print(job_id: str) -> None:
-    details = call_farm(FarmClient.job_details, job_id)
-    exit_if_json(details.get("conditions", {}))
-    job = as_record(details, Job)
+    job = call(routes.FETCH_JOB_DETAILS, job_id)
+    exit_if_json(job.conditions or {})
     print_line(f"{label(job)} {is_or_has(state_phrase(job))}.")
     notices = notice_lines(job.id, view_of(job), Topic.WAITING, Topic.DEADLINE)
     print_lines(

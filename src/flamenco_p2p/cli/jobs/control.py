@@ -4,14 +4,12 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime
-from functools import partial
 from typing import Final
 
 import click
 
 from flamenco_p2p import routes
 from flamenco_p2p.cli.farm_requests import (
-    as_result,
     call,
     call_farm,
     call_for_result,
@@ -38,14 +36,14 @@ from flamenco_p2p.cli.summary import (
 )
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
-from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid, optional_request
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Conflict, FarmError, Refused
 from flamenco_p2p.common.text import is_or_has, join_names, list_some
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import RepairKind
-from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.farm.jobs import JobEdit
+from flamenco_p2p.farm.statuses import JobStatus, TaskStatus
 from flamenco_p2p.farm.tasks import TaskRole
 from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.library.lookup import ListedSet, find_job, find_job_or_set, find_tag_id, jobs_in
@@ -53,8 +51,17 @@ from flamenco_p2p.rules.frames.overrides import describe_overrides, input_paths,
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.jobs.task_roles import derive_role
 from flamenco_p2p.rules.settings.farm_settings import FARM_PAUSED
-from flamenco_p2p.wire.jobs import FramesWanted, Job, JobBlocklistEntry, JobStatusChange
-from flamenco_p2p.wire.tasks import Task
+from flamenco_p2p.wire.jobs import (
+    FramesWanted,
+    Job,
+    JobOverrides,
+    JobPriorityChange,
+    JobRepair,
+    JobStatusChange,
+    JobTagChange,
+)
+from flamenco_p2p.wire.route import Route
+from flamenco_p2p.wire.tasks import TaskStatusChange
 
 _MOST_COMPARED: Final = 3  # of the requeued jobs: their files may have to be read
 _REASON: Final = "asked for in a terminal"
@@ -69,7 +76,7 @@ tasks_option = click.option(
     help="Only this task: JOB/NUMBER, JOB/NAME or an id; may be repeated.",
 )
 Change = Callable[[FarmClient, str], Awaitable[None]]  # of the job, set or task with this id
-ListJobs = Callable[[FarmClient], Awaitable[list[AnyJson]]]
+ListJobs = Callable[[FarmClient], Awaitable[list[Job]]]
 
 
 @click.command()
@@ -100,9 +107,9 @@ def resume(*, jobs: tuple[str, ...], whole_farm: bool) -> None:
 
 
 def _pause_farm(*, pause: bool) -> None:
-    call_farm(FarmClient.change_settings, {FARM_PAUSED: pause})
-    overview = call_farm(lambda farm: farm.send(routes.GET_FARM_STATUS))
-    print_result(overview.json, overview.record.headline if pause else "The farm is resumed.")
+    call(routes.CHANGE_SETTINGS, body={FARM_PAUSED: pause})
+    overview = call(routes.GET_FARM_STATUS)
+    print_result(overview, overview.headline if pause else "The farm is resumed.")
 
 
 @click.command()
@@ -115,7 +122,7 @@ def cancel(*, jobs: tuple[str, ...], tasks: tuple[str, ...]) -> None:
     Frames that a machine renders as one chunk count only when all of them are finished.
     """
     if tasks:
-        _change_tasks(tasks, lambda farm, one: farm.set_task_status(one, "canceled", _REASON))
+        _set_task_status(tasks, TaskStatus.CANCELED)
     if jobs or not tasks:
         _set_status(jobs, JobStatus.CANCEL_REQUESTED)
         _note_silent_machines(
@@ -140,7 +147,7 @@ def priority(*, job: str, number: int, dry_run: bool) -> None:
         job_id, query = call_farm(find_job, named).id, {"priority": number}
         print_line(call_for_result(routes.FETCH_PRIORITY_OUTLOOK, job_id, query=query).sentence)
     else:
-        _change_jobs((job,), partial(FarmClient.set_job_priority, priority=number))
+        _change_jobs((job,), _calling(routes.SET_JOB_PRIORITY, JobPriorityChange(priority=number)))
 
 
 @click.command()
@@ -195,9 +202,9 @@ def requeue(*, jobs: tuple[str, ...], tasks: tuple[str, ...], elsewhere: bool) -
     if elsewhere and not tasks:
         raise Refused("Which task?", remedy="Name it: --elsewhere --task JOB/NUMBER.")
     if elsewhere:
-        _change_tasks(tasks, FarmClient.try_elsewhere)
+        _change_tasks(tasks, _calling(routes.TRY_TASK_ELSEWHERE))
     elif tasks:
-        _change_tasks(tasks, lambda farm, one: farm.set_task_status(one, "queued", _REASON))
+        _set_task_status(tasks, TaskStatus.QUEUED)
     if jobs or not tasks:
         for job in _set_status(jobs, JobStatus.REQUEUEING)[:_MOST_COMPARED]:
             _warn_of_changed_files(job)
@@ -241,7 +248,7 @@ def repair(*, job: Job) -> None:
         made = call(routes.RENDER_JOB_AGAIN, job.id, query={"copy_files": "true"})
         print_line(f"{label(job)} goes on with the copied files as {short_id(made.job_ids[0])}.")
         return
-    call_farm(FarmClient.repair_job, job.id, offered.kind)
+    call(routes.REPAIR_JOB, job.id, body=JobRepair(kind=offered.kind))
     print_line(f"{label(job)}: {offered.label}.")
 
 
@@ -276,7 +283,7 @@ def override(*, job: Job, assignments: tuple[str, ...], remove_all: bool) -> Non
     before = {} if remove_all else job.overrides
     overrides = {name: value for name, value in before.items() if name not in removed} | changes
     if assignments or remove_all:
-        call_farm(FarmClient.set_job_overrides, job.id, overrides)
+        call(routes.SET_OVERRIDES, job.id, body=JobOverrides(overrides=overrides))
     exit_if_json(overrides)
     if job.status in ENDED_STATUSES:
         renders = "`frames` renders" if job.status == "completed" else "`requeue` renders the rest"
@@ -317,7 +324,7 @@ def note(*, job: Job, text: str | None) -> None:
     if text is None:
         text = job.note
     else:
-        call_farm(lambda farm: farm.edit_job(job.id, note=text))
+        call(routes.EDIT_JOB, job.id, body=JobEdit(note=text))
     exit_if_json({"note": text})
     # Not `print_line`, which adapts the commands in a text to this machine.
     click.echo(escape_controls(text or f"{label(job)} has no note."))
@@ -335,8 +342,8 @@ def tag(*, job: Job, name: str | None, no_tag: bool) -> None:
     """
     if (name is None) is not no_tag:
         raise Refused("Which tag?", remedy="Give its name, or --none.")
-    tag_id = None if name is None else call_farm(find_tag_id, name)
-    call_farm(FarmClient.set_job_tag, job.id, tag_id)
+    tag_id = "" if name is None else call_farm(find_tag_id, name)
+    call(routes.SET_JOB_TAG, job.id, body=JobTagChange(id=tag_id))
     job = call_for_result(routes.FETCH_JOB, job.id, fresh=True)
     who = "All machines" if no_tag else f"Only machines with the tag {name}"
     print_line(f"{who} can work on {label(job)}.")
@@ -357,11 +364,11 @@ def allow_cpu(*, job: Job) -> None:
 @farm_options
 def blocklist(*, job: Job, clear: bool) -> None:
     """List the machines that are blocked from JOB after failures or wrong pictures."""
-    blocked = call_farm(FarmClient.job_blocklist, job.id)
+    blocked = call(routes.FETCH_JOB_BLOCKLIST, job.id)
     if clear and blocked:
-        call_farm(FarmClient.clear_job_blocklist, job.id, blocked)
-    entries = as_result(blocked, list[JobBlocklistEntry])
-    rows = [(short_id(one.worker_id), one.worker_name, one.task_type) for one in entries]
+        call(routes.REMOVE_JOB_BLOCKLIST, job.id, body=blocked)
+    exit_if_json(blocked)
+    rows = [(short_id(one.worker_id), one.worker_name, one.task_type) for one in blocked]
     print_table(("machine", "name", "type"), rows, f"No machine is blocked from {label(job)}.")
     if clear and blocked:
         print_line("These machines are unblocked.")
@@ -388,7 +395,7 @@ def delete(*, jobs: tuple[str, ...], for_good: bool, lose_results: bool, yes: bo
             note := waiting_note(jobs_in(*call_farm(_find_jobs, jobs, FarmClient.jobs)))
         ):
             confirm(f"{note}Delete anyway?")
-        _change_jobs(jobs, FarmClient.bin_job)
+        _change_jobs(jobs, _calling(routes.SOFT_DELETE_JOB))
         _note_silent_machines("A machine that was cut off with an unfinished job may finish it.")
         return
     if not yes:
@@ -396,8 +403,8 @@ def delete(*, jobs: tuple[str, ...], for_good: bool, lose_results: bool, yes: bo
     undelivered: dict[str, list[str]] = {}
 
     async def delete_permanently(farm: FarmClient, job: str) -> None:
-        undelivered[job] = await farm.undelivered_results(job)
-        await farm.delete_job(job, lose_results=lose_results)
+        undelivered[job] = (await farm.call(routes.PREVIEW_DELETION, job)).undelivered
+        await farm.call(routes.DELETE_JOB, job, query={"lose_results": lose_results})
 
     _change_jobs(jobs, delete_permanently, among=_all_jobs)
     for job, results in undelivered.items():
@@ -427,25 +434,31 @@ def restore(*, jobs: tuple[str, ...]) -> None:
 
     `flamenco-p2p jobs --bin` lists the deleted jobs.
     """
-    _change_jobs(jobs, FarmClient.restore_job, among=_deleted_jobs)
+    _change_jobs(jobs, _calling(routes.RESTORE_JOB), among=_deleted_jobs)
 
 
-async def _deleted_jobs(farm: FarmClient) -> list[AnyJson]:
+async def _deleted_jobs(farm: FarmClient) -> list[Job]:
     return await farm.jobs({"bin": "true"})
 
 
-async def _all_jobs(farm: FarmClient) -> list[AnyJson]:
+async def _all_jobs(farm: FarmClient) -> list[Job]:
     jobs = await farm.jobs() + await _deleted_jobs(farm)
-    return sorted(jobs, key=lambda job: datetime.fromisoformat(job["created"]))  # for `last`
+    return sorted(jobs, key=lambda job: datetime.fromisoformat(job.created))  # for `last`
 
 
 def _set_status(jobs: tuple[str, ...], status: JobStatus) -> list[Job]:
     body = JobStatusChange(status=status, reason=_REASON)
-    return _change_jobs(
-        jobs,
-        lambda farm, one: farm.set_job_status(one, status, _REASON),
-        change_set=lambda farm, one: farm.call(routes.SET_STATUS_OF_SET, one, body=body),
-    )
+    change_set = _calling(routes.SET_STATUS_OF_SET, body)
+    return _change_jobs(jobs, _calling(routes.SET_JOB_STATUS, body), change_set=change_set)
+
+
+def _set_task_status(tasks: tuple[str, ...], status: TaskStatus) -> None:
+    body = TaskStatusChange(status=status, reason=_REASON)
+    _change_tasks(tasks, _calling(routes.SET_TASK_STATUS, body))
+
+
+def _calling[B](route: Route[B, None], body: B | None = None) -> Change:
+    return lambda farm, id_: farm.call(route, id_, body=body)
 
 
 def _change_jobs(
@@ -461,7 +474,7 @@ def _change_jobs(
     changed: list[Job | ListedSet] = []
     refusals: list[str] = []
 
-    async def change_each(farm: FarmClient) -> list[AnyJson]:
+    async def change_each(farm: FarmClient) -> list[Job]:
         for found in await _find_jobs(farm, jobs, among):
             # The newest first, so that no worker moves on to a job that is deleted next.
             steps: list[tuple[Change, Job | ListedSet]] = [
@@ -481,7 +494,7 @@ def _change_jobs(
                 changed.append(found)
         return await _all_jobs(farm)
 
-    after = {as_record(one, Job).id: one for one in call_farm(change_each)}
+    after = {one.id: one for one in call_farm(change_each)}
     records = [after.get(job.id, {"id": job.id, "was_deleted": True}) for job in jobs_in(*changed)]
     lines = (
         _outcome_text(one, after.get(one.id)) if isinstance(one, Job) else _set_outcome(one, after)
@@ -491,27 +504,25 @@ def _change_jobs(
     warn_if_disconnected("Until then, they do not know of this change.")
     if refusals:
         raise Refused("\n".join(["Not changed:", *refusals]))
-    jobs_now = as_record([after[one.id] for one in jobs_in(*changed) if one.id in after], list[Job])
+    jobs_now = [after[one.id] for one in jobs_in(*changed) if one.id in after]
     return [job for job in jobs_now if job.status not in ENDED_STATUSES]
 
 
-def _set_outcome(old: ListedSet, after: dict[str, AnyJson]) -> str:
-    jobs = as_record([after[job.id] for job in old.jobs if job.id in after], list[Job])
+def _set_outcome(old: ListedSet, after: dict[str, Job]) -> str:
+    jobs = [after[job.id] for job in old.jobs if job.id in after]
     if all(job.delete_requested_at for job in jobs):
         return f"The {label(old)} is being deleted permanently."
     if all(job.binned_at for job in jobs):
         return f"The {label(old)} is deleted. Restore it: flamenco-p2p restore {old.id}"
     if {job.priority for job in jobs} != {job.priority for job in old.jobs}:
         return f"The {label(old)} has priority {jobs[0].priority}."
-    every = as_record(list(after.values()), list[Job])
-    kept = [job for job in every if job.set and job.set.id == old.id and not job.binned_at]
+    kept = [one for one in after.values() if one.set and one.set.id == old.id and not one.binned_at]
     return f"The {label(old)} has {set_progress_text(replace(old, jobs=kept))}."
 
 
-def _outcome_text(old: Job, after: AnyJson | None) -> str:
-    if after is None:
+def _outcome_text(old: Job, new: Job | None) -> str:
+    if new is None:
         return f"{label(old)} is deleted permanently."
-    new = as_record(after, Job)
     if new.delete_requested_at:
         return f"{label(new)} is being deleted permanently."
     if new.binned_at:
@@ -530,9 +541,9 @@ def _change_tasks(tasks: tuple[str, ...], change: Change) -> None:
     ids = [call_farm(find_task, text)[0].id for text in tasks]
     for task_id in ids:
         call_farm(change, task_id)
-    changed = [call_farm(FarmClient.task, one) for one in ids]
+    changed = [call(routes.FETCH_TASK, one) for one in ids]
     exit_if_json({"tasks": changed})
-    for task in as_record(changed, list[Task]):
+    for task in changed:
         print_line(f"{task.name} is {task.status}.")
 
 

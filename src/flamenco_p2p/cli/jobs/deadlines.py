@@ -25,7 +25,7 @@ from flamenco_p2p.farm.job_views import Topic
 from flamenco_p2p.library.lookup import ListedSet, deadline_for_api, find_job_or_set, jobs_in
 from flamenco_p2p.library.views import view_of
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
-from flamenco_p2p.wire.jobs import AcceptedSamples, Job
+from flamenco_p2p.wire.jobs import AcceptedSamples, Job, JobConditions
 
 _POLL_S: Final = 0.5
 
@@ -56,13 +56,13 @@ def done_by(*, job: str, time: tuple[str, ...], samples: int | None) -> None:
     if samples:
         call(routes.ACCEPT_SAMPLES, found.id, body=AcceptedSamples(samples=samples))
     if time:
-        change = {"done_by": deadline_for_api(" ".join(time))}
+        change = JobConditions(done_by=deadline_for_api(" ".join(time)))
         unfinished = [one for one in jobs if one.status not in ENDED_STATUSES]
-        if change["done_by"] and not unfinished:
+        if change.done_by and not unfinished:
             problem = f"{label(found)} has ended, so it gets no deadline."
             raise Refused(problem, remedy="Requeue it first.")
         for one in unfinished or jobs:
-            call_farm(FarmClient.set_job_conditions, one.id, change)
+            call(routes.SET_CONDITIONS, one.id, body=change)
     jobs = [call(routes.FETCH_JOB, one.id) for one in jobs]
     answers: dict[str, object] = {one.id: one.summary.deadline or {} for one in jobs}
     exit_if_json(answers if is_set else answers[found.id])

@@ -10,12 +10,12 @@ import click
 
 from flamenco_p2p import routes
 from flamenco_p2p.cli import output
-from flamenco_p2p.cli.farm_requests import as_result, call, call_farm, call_for_result
+from flamenco_p2p.cli.farm_requests import call, call_farm, call_for_result
 from flamenco_p2p.cli.options import PathOnAnyDrive, complete_job, farm_options
 from flamenco_p2p.cli.summary import label, state_text
 from flamenco_p2p.cli.tables import print_table, rows_for_reader
 from flamenco_p2p.cli.target import local_node_token, target_node
-from flamenco_p2p.client.base_client import AnyJson, as_record
+from flamenco_p2p.client.base_client import AnyJson, as_plain, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Refused
@@ -48,9 +48,9 @@ def files(*, job: str | None) -> None:
     token = local_node_token(target_node()) or ""
     limit = rows_for_reader()
     found = call_farm(lookup.find_job_or_deleted, job)
-    answer = call_farm(FarmClient.job_files, found.id, token)
+    job_files = call_farm(FarmClient.job_files, found.id, token)
     results = call_farm(_first_outputs, found.id, limit)
-    job_files = as_result(answer | {"results": results}, JobFiles)
+    output.exit_if_json(as_plain(job_files) | {"results": results})
     output.print_lines(f"{label(found)}, {state_text(found)}.", *_location_lines(found, job_files))
     if job_files.outputs:
         output.print_lines(job_files.delivery_trouble(found.id))
@@ -58,7 +58,7 @@ def files(*, job: str | None) -> None:
         rows = [
             (one.saved_as or one.path, size_text(one.size), _status_text(one),
              ", ".join(nodes[node] for node in one.holders if node in nodes))
-            for one in as_record(results, list[MadeFile])
+            for one in results
         ]  # fmt: skip
         has_earlier = job_files.outputs.has_earlier
         none = "There are no new results." if has_earlier else "There are no results yet."
@@ -68,8 +68,8 @@ def files(*, job: str | None) -> None:
             output.print_note(f"These are the first {limit} of {total:,} results. A pipe gets all.")
 
 
-async def _first_outputs(farm: FarmClient, job: str, limit: int | None) -> list[AnyJson]:
-    outputs: list[AnyJson] = []
+async def _first_outputs(farm: FarmClient, job: str, limit: int | None) -> list[MadeFile]:
+    outputs: list[MadeFile] = []
     async with aclosing(farm.job_outputs(job)) as all_outputs:
         while len(outputs) != limit and (result := await anext(all_outputs, None)):
             outputs.append(result)

@@ -4,18 +4,16 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 import click
-import msgspec
-from msgspec import UNSET
+from msgspec import UNSET, structs
 from rich.text import Text
 
 from flamenco_p2p import routes
 from flamenco_p2p.cli import summary
 from flamenco_p2p.cli.farm_requests import (
-    as_result,
+    call,
     call_farm,
     call_for_result,
     given,
-    select,
     task_id,
 )
 from flamenco_p2p.cli.jobs.conditions import condition_lines
@@ -47,7 +45,7 @@ from flamenco_p2p.library.lookup import (
     jobs_in,
     title,
 )
-from flamenco_p2p.library.views import ALL_NOTICES, view_of, whole_view
+from flamenco_p2p.library.views import job_details, view_of, whole_view
 from flamenco_p2p.rules.files.transfer_mode import (
     OUTPUT_PATH_SETTING,
     OUTPUTS_REFERENCE,
@@ -58,11 +56,9 @@ from flamenco_p2p.rules.frames.overrides import describe_overrides
 from flamenco_p2p.rules.jobs.job_summary import RUNS_SCRIPT
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.wire.files.artifacts import DoubtfulFrame
-from flamenco_p2p.wire.files.transferred_files import JobFiles
-from flamenco_p2p.wire.job_reports import JobDetails, JobMachineTime
+from flamenco_p2p.wire.job_reports import JobDetails, JobError, JobMachineTime
 from flamenco_p2p.wire.job_types import AvailableJobSetting, AvailableJobType
-from flamenco_p2p.wire.jobs import Job, JobsQueryResult
-from flamenco_p2p.wire.tasks import JobTasksSummary
+from flamenco_p2p.wire.jobs import Job
 
 _ORDERS: Final = ("oldest", "newest", "priority")
 _WITHOUT_MACHINE: Final = (TaskStatus.QUEUED, TaskStatus.PAUSED)  # they name their last one
@@ -75,6 +71,8 @@ class JobReport(JobDetails, frozen=True, kw_only=True):
     output: str
     lost_results: str
     folder: FolderContents
+    delivery_trouble: str
+    errors: list[JobError]
     machine_time: JobMachineTime
     doubtful_frames: list[DoubtfulFrame]
 
@@ -113,8 +111,8 @@ def jobs(*, job: str | None, tag: str | None, deleted: bool, **filters: str | in
     if tag is not None:
         query["tag"] = call_farm(find_tag_id, tag)
     found = call_farm(FarmClient.jobs, query)
-    matches = select(found, Job, wanted.fits)[:limit] if wanted else found
-    listed = as_result({"jobs": matches}, JobsQueryResult).jobs
+    listed = [*filter(wanted.fits, found)][:limit] if wanted else found
+    exit_if_json({"jobs": listed})
     is_filtered = bool(query.keys() - {"order"})  # a part of a set does not stand for it
     rows = [_row(one) for one in (listed if is_filtered else fold_sets(listed))]
     no_jobs = "There are no jobs. Submit one: flamenco-p2p submit FILE.blend"
@@ -139,10 +137,9 @@ def _print_set(whole: ListedSet) -> None:
     print_lines(*summary.notice_lines(whole.id, call_farm(whole_view, whole)))
 
 
-async def _collect_report(farm: FarmClient, job_id: str, token: str) -> AnyJson:
-    details = (await farm.send(routes.FETCH_JOB_DETAILS, job_id, query=ALL_NOTICES)).json
-    job = as_record(details, JobDetails)
-    files = as_record(await farm.job_files(job.id, token), JobFiles)
+async def _collect_report(farm: FarmClient, job_id: str, token: str) -> JobReport:
+    job = await job_details(farm, job_id)
+    files = await farm.job_files(job.id, token)
     settings = as_record(job.settings, AnyJson)
     path = str(settings.get("video_folder") or settings.get(OUTPUT_PATH_SETTING) or "")
     path = files.scripted_folder or local_path(path, files.folder or "")
@@ -153,16 +150,16 @@ async def _collect_report(farm: FarmClient, job_id: str, token: str) -> AnyJson:
     if job.status == "completed" and files.folder:
         with optional_request("The results in the job's folder were not checked.", print_note):
             lost = (await farm.call(routes.FETCH_JOB_CHANGES, job.id)).lost_results
-    return {
-        **details,
-        "lost_results": f"In its folder, {lost}." if lost else "",
-        "folder": msgspec.to_builtins(folder),
-        "output": "" if path.startswith(OUTPUTS_REFERENCE) else path,
-        "delivery_trouble": files.delivery_trouble(job.id, is_done=job.status == "completed"),
-        "errors": (await farm.job_errors(job.id))["errors"] if has_errors else [],
-        "machine_time": await farm.machine_time(job.id),
-        "doubtful_frames": await farm.doubtful_frames(job.id),
-    }
+    return JobReport(
+        **structs.asdict(job),
+        lost_results=f"In its folder, {lost}." if lost else "",
+        folder=folder,
+        output="" if path.startswith(OUTPUTS_REFERENCE) else path,
+        delivery_trouble=files.delivery_trouble(job.id, is_done=job.status == "completed"),
+        errors=(await farm.call(routes.FETCH_JOB_ERRORS, job.id)).errors if has_errors else [],
+        machine_time=await farm.call(routes.FETCH_MACHINE_TIME, job.id),
+        doubtful_frames=(await farm.call(routes.FETCH_DOUBTFUL_FRAMES, job.id)).frames,
+    )
 
 
 def _print_details(text: str) -> None:
@@ -170,7 +167,8 @@ def _print_details(text: str) -> None:
         _print_set(found)
         return
     token = local_node_token(target_node()) or ""
-    job = as_result(call_farm(_collect_report, found.id, token), JobReport)
+    job = call_farm(_collect_report, found.id, token)
+    exit_if_json(job)
     print_lines(*detail_lines(job), *condition_lines(job))
     print_lines(*summary.notice_lines(job.id, view_of(job)))
     print_lines(*summary.folder_lines(job.folder))
@@ -284,8 +282,8 @@ def tasks(*, job: Job, statuses: tuple[str, ...], after: int) -> None:
         "after": task_id(job.id, after),
         "limit": "" if limit is None else limit + 1,
     }
-    answer = {"tasks": call_farm(FarmClient.job_tasks, job.id, query)}
-    job_tasks = as_result(answer, JobTasksSummary).tasks
+    job_tasks = call(routes.FETCH_JOB_TASKS, job.id, query=query).tasks
+    exit_if_json({"tasks": job_tasks})
     why = call_farm(summary.why_waiting, job.id) if job.status == "queued" else ""
     activity = why or summary.activity_text(job)
     print_line(f"{title(job)}, {summary.state_text(job)}. {activity}".rstrip())
@@ -317,7 +315,8 @@ def job_types(*, name: str | None) -> None:
         rows = [(one.name, one.label, one.description or "") for one in known]
         print_table(("name", "label", "description"), rows, "The farm has no job types.")
         return
-    job_type = as_result(call_farm(find_job_type, name), AvailableJobType)
+    # Asked twice: the first request explains an unknown name, the second has the script's own JSON.
+    job_type = call_for_result(routes.GET_JOB_TYPE, call_farm(find_job_type, name).name)
     print_line(f"{job_type.label}. {job_type.description or ''}".rstrip())
     settings = [_setting_row(one) for one in job_type.settings]
     print_table(("setting", "type", "default", "description"), settings, "It has no settings.")

@@ -8,6 +8,7 @@ from functools import partial
 from typing import Final
 
 import click
+from msgspec import structs
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.farm_requests import call_farm, find_task, job_tasks, tasks_by_id
@@ -15,7 +16,6 @@ from flamenco_p2p.cli.options import complete_job, farm_options
 from flamenco_p2p.cli.output import LogOutput, exit_if_json, print_note, wants_json
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import TargetNode, target_node
-from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError, Refused
@@ -87,18 +87,18 @@ class _Match(TaskSaid, frozen=True, kw_only=True):
     name: str
 
 
-def _list_matching_tasks(job: str, text: str) -> None:
-    async def request(farm: FarmClient) -> list[AnyJson]:
-        job_id = (await find_job(farm, job)).id
-        matches = {
-            as_record(one, TaskSaid).task_id: one async for one in farm.said_in_logs(job_id, text)
-        }
-        names = {id_: one.name for id_, one in (await tasks_by_id(farm, job_id, matches)).items()}
-        return [one | {"name": names.get(task, "")} for task, one in matches.items()]
+async def _search_logs(farm: FarmClient, job: str, text: str) -> list[_Match]:
+    job_id = (await find_job(farm, job)).id
+    pages = farm.pages(routes.SEARCH_JOB_LOGS, job_id, query={"text": text})
+    matches = {one.task_id: one async for page in pages for one in page.record.tasks}
+    names = {id_: one.name for id_, one in (await tasks_by_id(farm, job_id, matches)).items()}
+    return [_Match(**structs.asdict(one), name=names.get(id_, "")) for id_, one in matches.items()]
 
-    tasks = call_farm(request)
+
+def _list_matching_tasks(job: str, text: str) -> None:
+    tasks = call_farm(_search_logs, job, text)
     exit_if_json({"tasks": tasks})
-    rows = [(one.name, str(one.count), one.line) for one in as_record(tasks, list[_Match])]
+    rows = [(one.name, str(one.count), one.line) for one in tasks]
     print_table(("task", "lines", "first line"), rows, "No log contains this text.")
 
 
@@ -125,7 +125,7 @@ async def _read_attempt_log(farm: FarmClient, task_id: str, number: int) -> str:
             f"The farm lists {count_noun(len(attempts), 'attempt')} at this task.",
             remedy="List them with `flamenco-p2p attempts TASK`.",
         )
-    return await farm.attempt_log(task_id, attempts[number - 1].id)
+    return await farm.call(routes.FETCH_ATTEMPT_LOG, task_id, attempts[number - 1].id) or ""
 
 
 async def _follow_log(target: TargetNode, tail: _Tail) -> None:

@@ -217,7 +217,8 @@ class _Watcher:
         error = read_error(task.activity)
         if "earlier" in error.values or cause_in(error) in self._causes:
             return
-        log = (await farm.task_log_tail(task.id)).splitlines()[-_LOG_LINES:]
+        tail = await farm.call(routes.FETCH_TASK_LOG_TAIL, task.id) or ""
+        log = tail.splitlines()[-_LOG_LINES:]
         self._causes.add(cause_in(error))
         is_final = task.status == "failed"
         self._display.task_failed(TaskFailure(task.name, task.worker.name, error, is_final, log))

@@ -22,7 +22,6 @@ from flamenco_p2p.cli.options import yes_option
 from flamenco_p2p.cli.output import confirm, print_line, print_lines, print_note
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
 from flamenco_p2p.client.errors import FarmSaid
-from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Conflict, FarmError, InternalError, Refused
 from flamenco_p2p.common.machine.node_search import FOR_ADDON, read_address, read_token
 from flamenco_p2p.config import PEERS_FILE
@@ -63,7 +62,8 @@ def leave(*, yes: bool, lose_results: bool) -> None:
     confirm("Remove this machine from the farm?", yes=yes)
     try:
         name = call_node(node, lambda farm: farm.call(routes.GET_CLUSTER)).farm
-        call_node(node, FarmClient.leave, token, lose_results=lose_results)
+        query = {"lose_results": lose_results}
+        call_node(node, lambda farm: farm.call(routes.LEAVE_FARM, token=token, query=query))
     except FarmError as error:
         if lose_results or not (isinstance(error, FarmSaid) and error.answered == Conflict.status):
             raise
@@ -226,7 +226,7 @@ def _stop_node(node: TargetNode, token: str) -> DataFolder:
 def _request_stop(node: TargetNode, token: str) -> bool:
     """Ask the node to stop; return whether its process got a signal, which must not be repeated."""
     try:
-        call_node(node, FarmClient.stop, token)
+        call_node(node, lambda farm: farm.call(routes.STOP_NODE, token=token))
     except FarmSaid as error:
         # Version 0.1.0 lacks the request, and a node whose files were replaced may fail to load it.
         if error.answered in (404, 405, 500):

@@ -3,20 +3,17 @@
 from typing import Unpack
 
 import click
-import msgspec
 from msgspec.structs import replace
 
-from flamenco_p2p.cli.farm_requests import call_farm
+from flamenco_p2p import routes
+from flamenco_p2p.cli.farm_requests import call, call_for_result
 from flamenco_p2p.cli.options import farm_options
-from flamenco_p2p.cli.output import exit_if_json, print_line, print_result
+from flamenco_p2p.cli.output import print_line, print_lines, print_result
 from flamenco_p2p.cli.receivers import ReceiverOptions, header_option, hook_for, timeout_option
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import node_options
-from flamenco_p2p.client.base_client import as_record
-from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.hooks import DEFAULT_EVENTS, HookEvent
 from flamenco_p2p.rules.hooks import check_name
-from flamenco_p2p.wire.hooks import ShownHook
 
 
 @click.group(invoke_without_command=True)
@@ -29,9 +26,7 @@ def hooks(context: click.Context, /) -> None:
     """
     if context.invoked_subcommand is not None:
         return
-    listed = call_farm(FarmClient.hooks)
-    exit_if_json({"hooks": listed})
-    shown = as_record(listed, list[ShownHook])
+    shown = call_for_result(routes.FETCH_HOOKS).hooks
     rows = [
         (one.name, one.host or "a command", one.machine or "the manager",
          ", ".join(one.events), str(one.waiting))
@@ -39,9 +34,7 @@ def hooks(context: click.Context, /) -> None:
     ]  # fmt: skip
     no_hooks = "There are no hooks. Add one: flamenco-p2p hooks add NAME ADDRESS"
     print_table(("hook", "to", "on", "events", "waiting"), rows, no_hooks)
-    for one in shown:
-        if one.trouble:
-            print_line(f"{one.name}: {one.trouble}")
+    print_lines(*(f"{one.name}: {one.trouble}" for one in shown if one.trouble))
 
 
 @hooks.command()
@@ -68,11 +61,10 @@ def add(*, name: str, events: tuple[str, ...], **options: Unpack[ReceiverOptions
     """
     chosen = tuple(dict.fromkeys(map(HookEvent, events))) or DEFAULT_EVENTS
     hook = replace(hook_for(check_name(name), options), events=chosen)
-    call_farm(FarmClient.save_hook, name, msgspec.to_builtins(hook))
-    listed = call_farm(FarmClient.hooks)
-    saved = next((one for one in listed if as_record(one, ShownHook).name == name), {})
-    place = as_record(saved, ShownHook).machine or "whichever machine is the manager"
-    print_result(saved, f"The hook “{name}” gets {', '.join(hook.events)}, on {place}.")
+    call(routes.SAVE_HOOK, name, body=hook)
+    saved = next((one for one in call(routes.FETCH_HOOKS).hooks if one.name == name), None)
+    place = (saved and saved.machine) or "whichever machine is the manager"
+    print_result(saved or {}, f"The hook “{name}” gets {', '.join(hook.events)}, on {place}.")
 
 
 @hooks.command()
@@ -80,7 +72,7 @@ def add(*, name: str, events: tuple[str, ...], **options: Unpack[ReceiverOptions
 @node_options
 def delete(*, name: str) -> None:
     """Delete the hook NAME; its waiting events are not sent."""
-    call_farm(FarmClient.delete_hook, name)
+    call(routes.DELETE_HOOK, name)
     print_line(f"The hook “{name}” is deleted.")
 
 
@@ -92,5 +84,5 @@ def skip(*, name: str) -> None:
 
     Later events are then delivered.
     """
-    call_farm(FarmClient.skip_hook_events, name)
+    call(routes.SKIP_HOOK_EVENTS, name)
     print_line(f"The hook “{name}” goes on with the next events.")

@@ -225,7 +225,7 @@ class HookRunner(Runner):
             job="" if event is None else format_id(bytes.fromhex(event.job)), note=note,
         )  # fmt: skip
         try:
-            await self._farm.report_hook_progress(self.name, report)
+            await self._farm.call(routes.REPORT_HOOK_PROGRESS, self.name, body=report)
         except FarmSaid as error:
             if error.answered == Conflict.status:  # another node has stored a newer one
                 self._progress = None

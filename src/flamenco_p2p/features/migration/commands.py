@@ -32,6 +32,7 @@ from flamenco_p2p.system.background import run_together
 from flamenco_p2p.system.disk import rename_durably, unused_path, write_atomically
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.migration import MovedTask, from_ranges, in_order
+from flamenco_p2p.wire.route import Route
 from flamenco_p2p.wire.workers import Worker, WorkerTag
 
 PATIENCE_S: Final = 60.0
@@ -57,8 +58,7 @@ def import_(*, folder: Path, yes: bool, only_check: bool) -> None:
         planner = Planner(folder, configuration, database, manager_folder.own_job_types(target))
         plan = asyncio.run(members.call(planner.plan))
         if not output.wants_json():
-            for line in _plan_lines(plan):
-                output.print_line(line)
+            output.print_lines(*_plan_lines(plan))
         refused: list[str] = []
         if is_imported := not plan.is_empty and not only_check:
             if not yes and output.wants_json() and not output.can_ask(quiet=False):
@@ -69,9 +69,7 @@ def import_(*, folder: Path, yes: bool, only_check: bool) -> None:
     if output.wants_json():
         output.print_json(_as_json(plan, refused) | {"imported": is_imported})
     elif is_imported:
-        for line in refused:
-            output.print_line(line)
-        output.print_line("Everything else is imported." if refused else "Imported.")
+        output.print_lines(*refused, "Everything else is imported." if refused else "Imported.")
     if plan.damaged or refused:
         click.get_current_context().exit(1)
 
@@ -152,12 +150,11 @@ class _Import:
     async def run(self, plan: Plan) -> list[str]:
         """Return sentences about what the farm has refused. Jobs come last, as they start."""
         if plan.settings:
-            await self._members.call(lambda farm: farm.change_settings(plan.settings))
-        for id_, name, description in plan.tags:
-            request = partial(FarmClient.import_tag, tag=id_, name=name, description=description)
-            await self._members.call(request)
+            await self._send(routes.CHANGE_SETTINGS, body=plan.settings)
+        for tag in plan.tags:
+            await self._send(routes.CREATE_TAG, body=tag)
         for worker in plan.workers:
-            await self._members.call(partial(FarmClient.import_worker, worker=worker))
+            await self._send(routes.IMPORT_WORKER, body=worker)
         waiting, done, notes = iter(plan.jobs), itertools.count(1), output.ProgressNotes()
 
         async def send_jobs() -> None:
@@ -168,12 +165,15 @@ class _Import:
         await run_together(send_jobs() for _ in range(_JOBS_AT_ONCE))
         return self._refused
 
+    async def _send[B](self, route: Route[B, Any], *ids: str, body: B) -> None:
+        await self._members.call(lambda farm: farm.call(route, *ids, body=body))
+
     async def _send_job(self, new: NewJob) -> None:
         try:
             async with self._reading:
                 steps = await asyncio.to_thread(job_steps, self._database, new.row, new.job)
             for step in steps:
-                await self._members.call(partial(FarmClient.import_job, job=new.id, step=step))
+                await self._send(routes.IMPORT_JOB, new.id, body=step)
         except FarmSaid as error:
             if error.answered >= InternalError.status:
                 raise
@@ -193,7 +193,7 @@ def export(*, folder: Path) -> None:
     if taken := [name for name in names if (folder / name).exists()]:
         raise Refused(f"{folder / taken[0]} exists already.", remedy="Choose a new folder.")
     members = Members([target], PATIENCE_S)
-    configuration = asyncio.run(members.call(FarmClient.configuration_file))
+    configuration = asyncio.run(members.call(lambda farm: farm.call(routes.GET_CONFIGURATION_FILE)))
     job_types = manager_folder.own_job_types(target)
     try:
         folder.mkdir(parents=True, exist_ok=True)
@@ -215,15 +215,11 @@ def export(*, folder: Path) -> None:
         raise Refused(
             f"{folder} cannot be written: {error.strerror}.", remedy="Choose another folder."
         ) from None
-    if output.wants_json():
-        counts = {f"{noun.replace(' ', '_')}s": number for noun, number in written.counts.items()}
-        output.print_json({"folder": str(folder), **counts, "left": written.left})
-        return
+    counts = {f"{noun.replace(' ', '_')}s": number for noun, number in written.counts.items()}
+    output.exit_if_json({"folder": str(folder), **counts, "left": written.left})
     listed = [output.count_text(number, noun) for noun, number in written.counts.items() if number]
     output.print_line(f"Written to {folder}: {', '.join(('settings and variables', *listed))}.")
-    output.print_line("Cannot come along:")
-    for line in written.left:
-        output.print_line(f"  {line}")
+    output.print_lines("Cannot come along:", *(f"  {line}" for line in written.left))
 
 
 def _copy_all(source: Path, target: Path) -> int:
@@ -254,14 +250,14 @@ class _Export:
             self.left.append("Work without a shared storage: Flamenco's manager will ask for one.")
         for tag in as_record(await self._call(FarmClient.tags), list[WorkerTag]):
             await asyncio.to_thread(self._add_tag, tag.id or "", tag.name, tag.description or "")
-        for worker in as_record(await self._call(worker_details), list[Worker]):
+        for worker in await self._call(worker_details):
             await asyncio.to_thread(self._add_worker, worker)
         if self.counts["worker"]:
             self.left.append(
                 "The passwords of workers. They register anew, and need their tags and schedules "
                 "again; the old entries show them."
             )
-        jobs = {job.id: job for job in as_record(await self._call(FarmClient.jobs), list[Job])}
+        jobs = {job.id: job for job in await self._call(FarmClient.jobs)}
         for job in jobs.values():
             if not rules.can_leave(job):
                 self.left.append(
@@ -320,11 +316,17 @@ class _Export:
 
 
 async def _tasks(job: str, farm: FarmClient) -> list[MovedTask]:
+    """Return all tasks of a job with their commands and dependencies."""
+    tasks: list[MovedTask] = []
+    query = {"after": 0}
     try:
-        return await farm.whole_tasks(job)
+        while page := (await farm.call(routes.EXPORT_TASKS, job, query=query)).tasks:
+            tasks += page
+            query["after"] = page[-1].number
     except FarmSaid as error:
         if error.answered != Unknown.status:
             raise
         if any(one.id == job for one in (await farm.call(routes.FETCH_JOBS)).jobs):
             raise
         raise Refused("A job was deleted meanwhile.", remedy="Try again.") from None
+    return tasks

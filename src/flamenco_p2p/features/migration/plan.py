@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from itertools import batched
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 from urllib.parse import unquote
@@ -27,7 +28,14 @@ from flamenco_p2p.rules.settings.farm_settings import MQTT_PASSWORD, SHARED_STOR
 from flamenco_p2p.rules.settings.flamenco_configuration import FORMAT_VERSION
 from flamenco_p2p.rules.settings.validation import shared_storage_problem
 from flamenco_p2p.store.flamenco_database import OLD_TAGS, FlamencoDatabase, Row
-from flamenco_p2p.wire.migration import JobImportStep, MovedJob, MovedWorker
+from flamenco_p2p.wire.migration import (
+    MAX_IDS_AT_ONCE,
+    IdList,
+    JobImportStep,
+    MovedJob,
+    MovedWorker,
+)
+from flamenco_p2p.wire.workers import WorkerTag
 
 CONFIGURATION: Final = "flamenco-manager.yaml"
 DATABASE: Final = "flamenco-manager.sqlite"
@@ -37,12 +45,6 @@ SCRIPTS: Final = "scripts"
 # The start of a value such as "S:\new" or "\\nas\farm", which may even be valid YAML.
 _QUOTED_WINDOWS_PATH: Final = r"""(?m)^[^#'"\n]*:[ \t]+"([A-Za-z]:|\\)\\[^\\]"""
 _QUOTES_REMEDY: Final = "Put the value in single quotes, or double each backslash."
-
-
-class NewTag(NamedTuple):
-    id: str
-    name: str
-    description: str
 
 
 class NewJob(NamedTuple):
@@ -64,7 +66,7 @@ class Plan:
 
     settings: dict[str, object] = field(default_factory=dict)
     scripts: dict[Path, Path] = field(default_factory=dict)
-    tags: list[NewTag] = field(default_factory=list)
+    tags: list[WorkerTag] = field(default_factory=list)
     workers: list[MovedWorker] = field(default_factory=list)
     jobs: list[NewJob] = field(default_factory=list)
     present: Counter[str] = field(default_factory=Counter)
@@ -101,10 +103,10 @@ class Planner:
     async def plan(self, farm: FarmClient) -> Plan:
         """Return the plan; change nothing. Raises `FarmError`."""
         self._plan = plan = Plan()
-        self._known = await farm.known_ids([*self._ids()])
+        self._known = await _known_ids(farm, [*self._ids()])
         settings = (await farm.call(routes.FETCH_SETTINGS)).settings
         changes = rules.setting_changes(
-            self._configuration, await farm.configuration_file(),
+            self._configuration, await farm.call(routes.GET_CONFIGURATION_FILE),
             has_password=any(one.key == MQTT_PASSWORD and one.is_set for one in settings),
         )  # fmt: skip
         plan.settings, plan.present["setting"] = changes.values, changes.unchanged
@@ -163,7 +165,8 @@ class Planner:
                     id_ = by_name[name]
                     self._known.add(id_)
                 if self._is_new("tag", id_):
-                    self._plan.tags.append(NewTag(id_, name, rules.text(row, "description")))
+                    description = rules.text(row, "description")
+                    self._plan.tags.append(WorkerTag(id=id_, name=name, description=description))
                 self._tag_ids[row["id"]] = by_name[name] = id_
 
     def _add_workers(self) -> None:
@@ -343,3 +346,11 @@ def files_in(folder: Path) -> list[Path]:
     """Return the files in and below a folder, relative to it, without hidden ones."""
     found = (path.relative_to(folder) for path in folder.rglob("*") if path.is_file())
     return sorted(path for path in found if not any(part.startswith(".") for part in path.parts))
+
+
+async def _known_ids(farm: FarmClient, ids: list[str]) -> set[str]:
+    """Return those ids of jobs, workers and tags that the farm has, or has deleted."""
+    known: set[str] = set()
+    for some in batched(ids, MAX_IDS_AT_ONCE):
+        known.update((await farm.call(routes.FIND_KNOWN_IDS, body=IdList(ids=list(some)))).ids)
+    return known

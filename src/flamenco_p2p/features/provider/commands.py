@@ -5,17 +5,16 @@ from datetime import datetime
 from typing import Unpack
 
 import click
-import msgspec
+from msgspec import structs
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.cli import receivers
-from flamenco_p2p.cli.farm_requests import as_result, call_farm, given
+from flamenco_p2p.cli.farm_requests import call, call_farm, call_for_result, given
 from flamenco_p2p.cli.options import farm_options
 from flamenco_p2p.cli.output import age_text, print_line, print_note
 from flamenco_p2p.cli.tables import print_table
 from flamenco_p2p.cli.target import local_node_token, node_options, target_node
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.data_folder import read_node_id
 from flamenco_p2p.farm.hooks import PROVIDER
 from flamenco_p2p.features.provider.rules import DEFAULT_HOURS, rough_duration
@@ -39,7 +38,7 @@ def provider(context: click.Context, /) -> None:
 
 
 def _show() -> None:
-    status = as_result(answer := call_farm(FarmClient.provider), ProviderStatus)
+    status = call_for_result(routes.FETCH_PROVIDER)
     if status.is_set:
         print_line(f"Provider: {status.host or 'a command'}, from {status.machine or '?'}.")
         if (command := _own_command(status)) is not None:
@@ -48,14 +47,8 @@ def _show() -> None:
     else:
         print_line("No provider is set. Set one: flamenco-p2p provider set ADDRESS | -- COMMAND…")
     print_line(f"Temporary machines: {status.running} of at most {status.max_machines}.")
-    if "hours_today" in answer:  # a manager of version 0.2.0 does not count them
-        limit = f" of at most {most}" if (most := status.hours_per_day) else ", without a limit"
-        print_line(f"Machine hours today: {status.hours_today:g}{limit}.")
-    elif status.is_set:
-        print_line(
-            "Machine hours have no limit, as the manager's version knows none. Update it, then: "
-            f"flamenco-p2p settings {PROVIDER_HOURS} {DEFAULT_HOURS}"
-        )
+    limit = f" of at most {most}" if (most := status.hours_per_day) else ", without a limit"
+    print_line(f"Machine hours today: {status.hours_today:g}{limit}.")
     for line in (status.summary, *status.trouble.splitlines()):
         print_line(line)
     rows = [
@@ -107,16 +100,11 @@ def set_(
     ADDRESS gets a POST with JSON. COMMAND gets the JSON as its input, and the number of machines in
     FLAMENCO_MACHINES. No request is sent twice.
     """
-    if hours is not None and "hours_today" not in call_farm(FarmClient.provider):
-        raise Refused(
-            "The manager's version cannot limit the hours.",
-            remedy="`flamenco-p2p versions` shows which machines to update.",
-        )
     hook = receivers.hook_for(PROVIDER, options)
     node = hook.node or call_farm(FarmClient.needed_files, []).node
     if limits := given({"provider.max_machines": most, PROVIDER_HOURS: hours}):
-        call_farm(FarmClient.change_settings, limits)  # first, so that no request exceeds them
-    call_farm(FarmClient.set_provider, msgspec.to_builtins(hook) | {"node": node})
+        call(routes.CHANGE_SETTINGS, body=limits)  # first, so that no request exceeds them
+    call(routes.SET_PROVIDER, body=structs.replace(hook, node=node))
     _show()
     for option, value in (("--max", most), ("--hours-per-day", hours)):
         if value is None and any(word.partition("=")[0] == option for word in options["receiver"]):
@@ -131,7 +119,7 @@ def set_(
 @node_options
 def off() -> None:
     """Stop requesting machines; running ones leave when idle."""
-    call_farm(FarmClient.delete_provider)
+    call(routes.DELETE_PROVIDER)
     print_line("No more machines are requested. Those that run leave when they are idle.")
 
 
@@ -143,5 +131,5 @@ def resume() -> None:
     The farm forgets the machines that are missing or not responding, so first make sure that none
     of them is still running.
     """
-    call_farm(FarmClient.resume_provider)
+    call(routes.RESUME_PROVIDER)
     _show()

@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 from msgspec import structs
 
-from flamenco_p2p import clock
+from flamenco_p2p import clock, routes
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.hooks import PROVIDER, Hook
@@ -23,7 +23,7 @@ from flamenco_p2p.integrations.delivery import DeliveryFailed, NothingDone
 from flamenco_p2p.integrations.executables import command_file
 from flamenco_p2p.system.disk import write_atomically
 from flamenco_p2p.system.tools import text_of
-from flamenco_p2p.wire.provider import FailedCall, MachineRequest
+from flamenco_p2p.wire.provider import FailedCall, MachineRequest, RequestClaim
 
 log = logging.getLogger(__name__)
 
@@ -77,8 +77,9 @@ class ProviderCaller:
         if hook.node != node or not self.requests().demand.waiting_jobs():
             return
         async with FarmClient(self.context.url(), "the node") as farm:
-            if (request := await farm.claim_machine_request(node)) is None:
-                return
+            request = await farm.call(routes.CLAIM_MACHINE_REQUEST, body=RequestClaim(node=node))
+        if request is None:
+            return
         await asyncio.to_thread(_write_mark, self._mark, request.id)
         join = [urlsplit(url).netloc for url in self.urls()[:_MAX_JOINED]]
         if (failure := await self._call(hook, structs.replace(request, join=join))) is None:
@@ -91,8 +92,9 @@ class ProviderCaller:
     async def _report(self) -> None:
         """Tell the manager about a failed call. If that fails, the next round does."""
         if self._unreported is not None:
+            request, failure = self._unreported
             async with FarmClient(self.context.url(), "the node") as farm:
-                await farm.report_failed_call(*self._unreported)
+                await farm.call(routes.REPORT_FAILED_CALL, request, body=failure)
             self._unreported = None
             await asyncio.to_thread(_write_mark, self._mark, "")
 

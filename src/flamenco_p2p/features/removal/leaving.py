@@ -26,9 +26,9 @@ async def unfinished_warning(farm: FarmClient) -> str:
         return ""
     own, names = (await farm.needed_files([])).node, []
     for job in await farm.jobs({"status": _UNFINISHED}):
-        home = (await farm.call(routes.FETCH_JOB_FILES, job["id"])).home
+        home = (await farm.call(routes.FETCH_JOB_FILES, job.id)).home
         if home and home.id == own:
-            names.append(f"“{job['name']}”")
+            names.append(f"“{job.name}”")
     if not names:
         return ""
     return (
@@ -48,4 +48,4 @@ async def leave_for_good(farm: FarmClient, token: str, *, lose_results: bool) ->
         if lost:
             raise ResultsOnlyHere(lost, job.job_id, job.name)
     if len((await farm.call(routes.GET_CLUSTER)).nodes) > 1:
-        await farm.leave(token, lose_results=lose_results)
+        await farm.call(routes.LEAVE_FARM, token=token, query={"lose_results": lose_results})

@@ -5,17 +5,15 @@ from contextlib import suppress
 from typing import Final
 
 import click
-import msgspec
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.farm_requests import call, call_farm
 from flamenco_p2p.cli.options import farm_options
 from flamenco_p2p.cli.output import print_json, print_line, print_note, wants_json
 from flamenco_p2p.cli.tables import print_table
-from flamenco_p2p.client.base_client import AnyJson, as_record
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import NODE_LOG, FarmError, TemporarilyUnavailable
-from flamenco_p2p.farm.software import FarmUpdate, MachineUpdate
+from flamenco_p2p.farm.software import FarmUpdate, MachineUpdate, UpdateRequest
 
 POLL_S: Final = 1.0
 AWAY_LIMIT_S: Final = 300.0  # the node that is asked restarts, too
@@ -26,7 +24,7 @@ QUIET_POLLS: Final = 3  # a node that has just started knows only some machines
 @farm_options
 def versions() -> None:
     """List each machine's version of this program, and what it has copied from others."""
-    _print_report(call_farm(FarmClient.farm_update))
+    _print_report(call(routes.FETCH_UPDATE))
 
 
 @click.command()
@@ -47,23 +45,22 @@ def update(*, source: str | None, wait: bool, cancel: bool, undo: bool) -> None:
     if undo:
         if cancel or source or wait:
             raise click.UsageError("Use --undo without other options.")
-        _print_report(msgspec.to_builtins(call(routes.UNDO_UPDATE)))
+        _print_report(call(routes.UNDO_UPDATE))
         return
     if cancel:
-        call_farm(FarmClient.cancel_update)
-    answer = call_farm(FarmClient.farm_update)
-    if not cancel and (source or as_record(answer, FarmUpdate).offer):
-        answer = call_farm(FarmClient.start_update, source or "")
-    if wait and as_record(answer, FarmUpdate).is_running:
-        answer = call_farm(_follow, answer)
-    report = _print_report(answer)
+        call(routes.CANCEL_UPDATE)
+    report = call(routes.FETCH_UPDATE)
+    if not cancel and (source or report.offer):
+        report = call(routes.START_UPDATE, body=UpdateRequest(source=source or ""))
+    if wait and report.is_running:
+        report = call_farm(_follow, report)
+    _print_report(report)
     if any(one.state == "failed" for one in report.machines) and not cancel:
         click.get_current_context().exit(1)
 
 
-async def _follow(farm: FarmClient, answer: AnyJson) -> AnyJson:
+async def _follow(farm: FarmClient, report: FarmUpdate) -> FarmUpdate:
     """Print each step of the update; return the last report."""
-    report = as_record(answer, FarmUpdate)
     print_note(f"{report.headline} Ctrl+C ends only this display.")
     said: dict[str, str] = {}
     answered_s, quiet = clock.steady_s(), 0.0
@@ -75,8 +72,7 @@ async def _follow(farm: FarmClient, answer: AnyJson) -> AnyJson:
                 print_note(_sentence(one))
         await asyncio.sleep(POLL_S)
         with suppress(FarmError):
-            answer, answered_s = await farm.farm_update(), clock.steady_s()
-            report = as_record(answer, FarmUpdate)
+            report, answered_s = await farm.call(routes.FETCH_UPDATE), clock.steady_s()
             is_away = any(one.state == "off" and one.node in said for one in report.machines)
             quiet = 0 if report.is_running else quiet + (0.1 if is_away else 1)
         if clock.steady_s() - answered_s > AWAY_LIMIT_S:
@@ -85,14 +81,13 @@ async def _follow(farm: FarmClient, answer: AnyJson) -> AnyJson:
                 remedy="Start it again with `flamenco-p2p`. If it has crashed, the reason is at "
                 f"the end of {NODE_LOG}.",
             )
-    return answer
+    return report
 
 
-def _print_report(answer: AnyJson) -> FarmUpdate:
-    report = as_record(answer, FarmUpdate)
+def _print_report(report: FarmUpdate) -> None:
     if wants_json():
-        print_json(answer)
-        return report
+        print_json(report)
+        return
     machines = report.machines
     rows = [
         (one.name, one.version, one.text if one.state == "off" else one.state,
@@ -108,7 +103,6 @@ def _print_report(answer: AnyJson) -> FarmUpdate:
     print_line(report.headline)
     if report.offer:
         print_line(f"{report.offer}: `flamenco-p2p update`")
-    return report
 
 
 def _sentence(machine: MachineUpdate) -> str:

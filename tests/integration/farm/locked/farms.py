@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import aiohttp
 
+from flamenco_p2p import routes
 from flamenco_p2p.client.connection import Connection
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.client.peer_blobs import PeerBlobs
@@ -18,6 +19,7 @@ from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.node import RunningNode
+from flamenco_p2p.wire.lock import CodeWanted, JoinedFarm, Joining, LinkWanted, Locking, NewLink
 from tests.integration.farm.nodes import node
 
 LIMIT_S: Final = 120.0
@@ -49,17 +51,25 @@ async def call(
 
 
 async def notes(farm: FarmClient, text: str) -> str:
-    return next((note for note in (await farm.cluster())["notes"] if text in note), "")
+    return next((note for note in (await farm.call(routes.GET_CLUSTER)).notes if text in note), "")
 
 
 async def submit(farm: FarmClient, name: str) -> str:
     job = {"name": name, "type": "echo-sleep-test", "priority": 50, "submitter_platform": "linux"}
     job, key = job | {"settings": {"message": "hello"}}, str(uuid.uuid4())
-    return (await until(lambda: farm.submit_job(job, idempotency_key=key))).id
+    return (await until(lambda: farm.send(routes.SUBMIT_JOB, body=job, key=key))).record.id
+
+
+async def add_link(farm: FarmClient, name: str, role: str) -> NewLink:
+    return await farm.call(routes.ADD_LINK, body=LinkWanted(name=name, role=role))
+
+
+async def join_farm(farm: FarmClient, code: str, address: str) -> JoinedFarm:
+    return await farm.call(routes.JOIN_FARM, body=Joining(code=code, address=address))
 
 
 async def job_names(farm: FarmClient) -> list[str]:
-    return sorted(job["name"] for job in await farm.jobs())
+    return sorted(job.name for job in await farm.jobs())
 
 
 async def upload(url: str, content: bytes) -> Blob:
@@ -155,7 +165,9 @@ class Studio:
         """Wait until these nodes know that the farm is locked, or that it is not."""
 
         async def check() -> bool:
-            return all([(await self.users[one].cluster())["locked"] is locked for one in names])
+            return all(
+                [(await self.users[one].call(routes.GET_CLUSTER)).locked is locked for one in names]
+            )
 
         await until(check)
 
@@ -164,16 +176,18 @@ class Studio:
     ) -> None:
         """Let a machine join at a port; an election would end a code, so try again then."""
 
-        async def join() -> str:
-            code = await self.users[inviting].create_code(outside=outside)
-            return await self.users[name].join(code["code"], f"127.0.0.1:{port}")
+        async def join() -> JoinedFarm:
+            code = await self.users[inviting].call(
+                routes.CREATE_CODE, body=CodeWanted(outside=outside)
+            )
+            return await join_farm(self.users[name], code.code, f"127.0.0.1:{port}")
 
         await until(join)
 
     async def machine(self, asked: str, name: str) -> str:
         """Return the id of an admitted machine."""
-        machines = (await self.users[asked].access())["machines"]
-        return str(next(one["id"] for one in machines if one["name"] == name))
+        machines = (await self.users[asked].call(routes.FETCH_ACCESS)).machines
+        return str(next(one.id for one in machines if one.name == name))
 
 
 @asynccontextmanager
@@ -184,7 +198,7 @@ async def locked_farm(folder: Path, *names: str) -> AsyncIterator[Studio]:
         for name in names:
             await studio.start(name, names[0])
         await studio.together(*names)
-        await studio.users[names[-1]].lock()
+        await studio.users[names[-1]].call(routes.LOCK_FARM, body=Locking())
         await studio.locked(*names)
         await studio.together(*names)
         yield studio

@@ -7,6 +7,7 @@ import re
 import secrets
 from collections.abc import AsyncIterator
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 import aiohttp
@@ -17,6 +18,7 @@ from yarl import URL
 
 import flamenco_p2p.node
 from blender_addon.core import farm_client, find_node
+from flamenco_p2p import routes
 from flamenco_p2p.api.app import make_app
 from flamenco_p2p.api.request_context import WORKER_ROUTES, Farm, role_of
 from flamenco_p2p.bundled_files import bundled_folder
@@ -34,6 +36,7 @@ from flamenco_p2p.wire.lock import PROOF_HEADER
 from tests.integration.farm.locked.farms import (
     ELSEWHERE,
     Studio,
+    add_link,
     call,
     download,
     locked_farm,
@@ -128,39 +131,39 @@ async def test_strangers_get_only_what_the_manual_calls_open(
 
 @pytest.mark.parametrize("role", ["look", "submit", "everything"])
 async def test_a_link_is_refused_what_is_beyond_its_role(studio: Studio, role: str) -> None:
-    link = await studio.users["ben"].add_link(role, role)
-    await until(lambda: call("GET", f"{link['url']}/api/v3/status"), lambda got: got[0] == 200)
+    link = await add_link(studio.users["ben"], role, role)
+    await until(lambda: call("GET", f"{link.url}/api/v3/status"), lambda got: got[0] == 200)
     for route, method, path in requests():
         if role_of(route) > Role[role.upper()]:
-            status, _ = await call(method, link["url"] + path)
+            status, _ = await call(method, link.url + path)
             assert status in (401, 403), f"{method} {path}"
     job = {"name": "j", "type": "echo-sleep-test", "priority": 50, "submitter_platform": "linux",
            "settings": {"message": "m", "sleep_duration_seconds": 1}}  # fmt: skip
     statuses = [
-        (await call("GET", f"{link['url']}/api/v3/jobs"))[0],
-        (await call("POST", f"{link['url']}/api/v3/jobs", json=job))[0],
-        (await call("PATCH", f"{link['url']}/api/p2p/v1/settings", json={"machine_watts": 5}))[0],
+        (await call("GET", f"{link.url}/api/v3/jobs"))[0],
+        (await call("POST", f"{link.url}/api/v3/jobs", json=job))[0],
+        (await call("PATCH", f"{link.url}/api/p2p/v1/settings", json={"machine_watts": 5}))[0],
     ]
     allowed = {"look": [200, 403, 403], "submit": [200, 200, 403], "everything": [200, 200, 204]}
     assert statuses == allowed[role]
 
 
 async def test_a_machine_without_a_node_can_send_a_jobs_files(studio: Studio) -> None:
-    link = await studio.users["ben"].add_link("laptop", "submit")
-    await until(lambda: upload(link["url"], b"a scene"))
-    async with FarmClient(link["url"]) as laptop:
+    link = await add_link(studio.users["ben"], "laptop", "submit")
+    await until(lambda: upload(link.url, b"a scene"))
+    async with FarmClient(link.url) as laptop:
         node = (await laptop.needed_files([])).node
-        await laptop.tell_holdings(Holdings(node=node, held=[]))
+        await laptop.call(routes.REPORT_FILE_LOCATIONS, body=Holdings(node=node, held=[]))
 
 
 async def test_a_link_works_at_every_node_in_every_form_until_it_is_revoked(studio: Studio) -> None:
     ben, url = studio.users["ben"], studio.nodes["anna"].url
-    link = await ben.add_link("Maria", "submit")
+    link = await add_link(ben, "Maria", "submit")
     jobs, page = f"{url}/api/v3/jobs", {"Accept": "text/html"}
-    cookie = {"Cookie": f"farm-link-{studio.nodes['anna'].port}={link['key']}"}
+    cookie = {"Cookie": f"farm-link-{studio.nodes['anna'].port}={link.key}"}
     forms = [
-        (f"{url}/as/{link['key']}//api/v3/jobs", {}),
-        (jobs, {"Authorization": f"Bearer {link['key']}"}),
+        (f"{url}/as/{link.key}//api/v3/jobs", {}),
+        (jobs, {"Authorization": f"Bearer {link.key}"}),
         (jobs, cookie),
     ]
 
@@ -170,26 +173,27 @@ async def test_a_link_works_at_every_node_in_every_form_until_it_is_revoked(stud
         return set()
 
     await until(statuses, {200}.__eq__)
-    assert await (await asyncio.to_thread(AsyncFarm, link["url"])).status()
-    in_blender = farm_client.FarmClient(find_node.Node(link["url"]))
+    assert await (await asyncio.to_thread(AsyncFarm, link.url)).status()
+    in_blender = farm_client.FarmClient(find_node.Node(link.url))
     assert (await asyncio.to_thread(in_blender.cluster))["locked"]
     await until(
-        ben.access, lambda now: any(x["used"] for x in now["links"] if x["id"] == link["id"])
+        partial(ben.call, routes.FETCH_ACCESS),
+        lambda now: any(x.used for x in now.links if x.id == link.id),
     )
 
     async with aiohttp.ClientSession(headers=ELSEWHERE) as session:
-        away = f"{link['url']}/%2F/example.com"
+        away = f"{link.url}/%2F/example.com"
         async with session.get(away, headers=page, allow_redirects=False) as moved:
             assert URL(moved.headers["Location"]).host is None
-            assert link["key"] in moved.headers["Set-Cookie"]
-        async with session.get(f"{link['url']}/api/p2p/v1/follow") as stream:
+            assert link.key in moved.headers["Set-Cookie"]
+        async with session.get(f"{link.url}/api/p2p/v1/follow") as stream:
             assert stream.status == 200
-            await ben.revoke_link(link["id"])
+            await ben.call(routes.REVOKE_LINK, link.id)
             # Ben cuts it. If he relays it and the manager cuts first, he ends it in good order.
             with suppress(aiohttp.ClientPayloadError, aiohttp.ClientOSError):
                 await asyncio.wait_for(stream.read(), 60)
     await until(statuses, {401}.__eq__)
-    async with FarmClient(link["url"]) as revoked:
+    async with FarmClient(link.url) as revoked:
         with pytest.raises(FarmSaid, match="revoked"):
             await revoked.jobs()
 
@@ -198,9 +202,11 @@ async def test_flamencos_worker_waits_until_it_is_admitted_once(studio: Studio) 
     ben, url = studio.users["ben"], f"{studio.nodes['ben'].url}/api/v3/worker"
 
     async def admit() -> None:
-        (asking,) = (await until(ben.access, lambda now: now["requests"]))["requests"]
-        assert (asking["kind"], await ben.workers()) == ("worker", [])
-        await ben.admit(asking["id"])
+        (asking,) = (
+            await until(partial(ben.call, routes.FETCH_ACCESS), lambda now: now.requests)
+        ).requests
+        assert (asking.kind, (await ben.call(routes.FETCH_WORKERS)).workers) == ("worker", [])
+        await ben.call(routes.ADMIT_APPLICANT, asking.id)
 
     registering = call("POST", f"{url}/register-worker", json=REGISTRATION)
     (status, body), _ = await asyncio.gather(registering, admit())
@@ -208,8 +214,8 @@ async def test_flamencos_worker_waits_until_it_is_admitted_once(studio: Studio) 
     state, _ = await call("GET", f"{url}/state", {"Authorization": f"Basic {password}"})
     assert (status, state) == (200, 204)
 
-    link = await ben.add_link("render box", "submit")
-    url = f"{link['url']}/api/v3/worker/register-worker"
+    link = await add_link(ben, "render box", "submit")
+    url = f"{link.url}/api/v3/worker/register-worker"
     await until(lambda: call("POST", url, json=REGISTRATION), lambda got: got[0] == 200)
 
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import aiohttp
 import pytest
 
+from flamenco_p2p import routes
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.network.dialler import Dialler
 from flamenco_p2p.farm.ids import format_id
@@ -38,7 +39,7 @@ async def test_it_joins_and_exchanges_files_with_machines_that_it_cannot_reach(
         monkeypatch.setattr(Dialler, "_open_socket", behind_a_router)
         await studio.join_with_code("home", "anna", router.port, outside=True)
         await studio.together("anna", "ben", "home")
-        await home.change_settings({"machine_watts": 7})
+        await home.call(routes.CHANGE_SETTINGS, body={"machine_watts": 7})
 
         content = random.randbytes(3_000_000)
         for holder, fetcher in (("anna", "home"), ("home", "anna"), ("home", "ben")):
@@ -47,7 +48,10 @@ async def test_it_joins_and_exchanges_files_with_machines_that_it_cannot_reach(
             assert url != studio.nodes[holder].url
             assert await until(partial(download, url, nodes[fetcher], blob)) == content
         for farm in (studio.users["anna"], home):  # the port of a relay is no address for people
-            await until(farm.cluster, lambda now: any(not one["url"] for one in now["nodes"]))
+            await until(
+                partial(farm.call, routes.GET_CLUSTER),
+                lambda now: any(not one.url for one in now.nodes),
+            )
         assert content[:32] not in router.seen
 
         # The port of the relay must not make others this machine's user there.
@@ -56,9 +60,15 @@ async def test_it_joins_and_exchanges_files_with_machines_that_it_cannot_reach(
                 pass
 
         await studio.stop("anna")
-        await until(home.cluster, lambda farm: farm["voters"] == [format_id(nodes["ben"])])
+        await until(
+            partial(home.call, routes.GET_CLUSTER),
+            lambda farm: farm.voters == (format_id(nodes["ben"]),),
+        )
         await studio.stop("ben")
-        await until(home.cluster, lambda farm: "cannot reach the farm" in str(farm["notes"]))
+        await until(
+            partial(home.call, routes.GET_CLUSTER),
+            lambda farm: "cannot reach the farm" in str(farm.notes),
+        )
 
 
 async def test_it_stays_an_outside_one_through_an_unlock_and_a_new_lock(tmp_path: Path) -> None:
@@ -70,8 +80,12 @@ async def test_it_stays_an_outside_one_through_an_unlock_and_a_new_lock(tmp_path
             await studio.together("anna", "home")
             await change()
             await studio.locked("home", locked=locked)
-            assert [one["outside"] for one in (await anna.access())["machines"]] == [False, True]
-            assert {one["role"] for one in (await anna.cluster())["nodes"]} == {
+            machines = (await anna.call(routes.FETCH_ACCESS)).machines
+            assert [one.outside for one in machines] == [
+                False,
+                True,
+            ]
+            assert {one.role for one in (await anna.call(routes.GET_CLUSTER)).nodes} == {
                 "leader",
                 "observer",
             }

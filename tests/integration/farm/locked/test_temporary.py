@@ -12,8 +12,15 @@ from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.farm.ids import NodeId
-from flamenco_p2p.wire.farm_info import NamedMachine
-from tests.integration.farm.locked.farms import Studio, locked_farm, submit, until
+from flamenco_p2p.wire.farm_info import FarmAcceptance, NamedMachine
+from flamenco_p2p.wire.lock import Locking
+from tests.integration.farm.locked.farms import (
+    Studio,
+    add_link,
+    locked_farm,
+    submit,
+    until,
+)
 
 ROUNDS = "flamenco_p2p.manager.lock.ABSENT_ROUNDS"
 
@@ -22,7 +29,7 @@ async def test_a_key_ends_when_its_node_has_left_and_the_link_lets_it_return(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with locked_farm(tmp_path, "anna", "ben") as studio:
-        link = (await studio.users["anna"].add_link("cloud", "everything"))["url"]
+        link = (await add_link(studio.users["anna"], "cloud", "everything")).url
 
         nodes = studio.nodes.values
 
@@ -42,8 +49,8 @@ async def test_a_key_ends_when_its_node_has_left_and_the_link_lets_it_return(
             patch.setattr(ROUNDS, 1)
             for name in ("anna", "ben"):
                 await until(partial(admitted, name), operator.not_)
-                machines = (await studio.users[name].access())["machines"]
-                assert [one["name"] for one in machines] == ["anna", "ben"]
+                machines = (await studio.users[name].call(routes.FETCH_ACCESS)).machines
+                assert [one.name for one in machines] == ["anna", "ben"]
 
         await studio.start("cloud", "anna", temporary=True, code=link)
         await until(is_in)
@@ -54,11 +61,13 @@ async def test_a_lock_keeps_in_whoever_is_connected(tmp_path: Path) -> None:
     try:
         anna = await studio.start("anna")
         cloud = await studio.start("cloud", "anna", temporary=True)
-        await until(cloud.cluster, lambda now: now["manager"])
+        await until(partial(cloud.call, routes.GET_CLUSTER), lambda now: now.manager)
         await studio.start("ben", "anna")
-        await until(anna.cluster, lambda now: len(now["nodes"]) == 3)
-        await anna.lock()
-        listed = {one["name"]: one.get("temporary") for one in (await anna.access())["machines"]}
+        await until(partial(anna.call, routes.GET_CLUSTER), lambda now: len(now.nodes) == 3)
+        await anna.call(routes.LOCK_FARM, body=Locking())
+        listed = {
+            one.name: one.temporary for one in (await anna.call(routes.FETCH_ACCESS)).machines
+        }
         assert listed == {"anna": False, "ben": False, "cloud": True}
         await studio.locked("ben", "cloud")
         await submit(cloud, "from the cloud")
@@ -67,17 +76,21 @@ async def test_a_lock_keeps_in_whoever_is_connected(tmp_path: Path) -> None:
 
 
 async def plant_secrets(farm: FarmClient, secret: str) -> None:
-    await farm.change_settings(
-        {
+    await farm.call(
+        routes.CHANGE_SETTINGS,
+        body={
             "mail.server": f"smtp://farm:{secret}@127.0.0.1:9",
             "chat.webhook": f"http://127.0.0.1:9/{secret}",
             "mqtt.client.password": secret,
             "manager_name": secret[-5:],
-        }
+        },
     )
     receiver = {"address": f"http://127.0.0.1:9/{secret}", "headers": {"Key": secret}}
-    await farm.save_hook("review", receiver)
-    await farm.set_provider({**receiver, "node": (await farm.cluster())["manager"]["id"]})
+    await farm.send(routes.SAVE_HOOK, "review", body=receiver)
+    await farm.send(
+        routes.SET_PROVIDER,
+        body={**receiver, "node": (await farm.call(routes.GET_CLUSTER)).manager.id},
+    )
 
 
 def files_with(secret: str, folder: Path) -> list[Path]:
@@ -96,7 +109,9 @@ async def test_a_temporary_node_gets_no_secret_by_snapshot_log_or_merge(
         receive(replica, node, data, **more)
 
     async def has_name(name: str) -> None:
-        await until(studio.users["cloud"].cluster, lambda now: now["farm"] == name)
+        await until(
+            partial(studio.users["cloud"].call, routes.GET_CLUSTER), lambda now: now.farm == name
+        )
 
     monkeypatch.setattr(Replica, "receive", record)
     try:
@@ -110,7 +125,10 @@ async def test_a_temporary_node_gets_no_secret_by_snapshot_log_or_merge(
 
         ben = await studio.start("ben")
         await plant_secrets(ben, "Birnbaum41-other")
-        await anna.accept_farm((await ben.cluster())["farm_id"], "other")
+        await anna.call(
+            routes.ACCEPT_FARM,
+            body=FarmAcceptance(farm=(await ben.call(routes.GET_CLUSTER)).farm_id, name="other"),
+        )
         await ben.call(routes.JOIN_BY_ADDRESS, body=NamedMachine(address=studio.nodes["anna"].url))
         await has_name("other")
 
