@@ -29,7 +29,6 @@ from flamenco_p2p.common.machine.addon_notes import (
     programs_folder,
 )
 from flamenco_p2p.common.machine.blender_variables import as_without_blender
-from flamenco_p2p.common.machine.installed_files import delete_versions
 from flamenco_p2p.common.machine.node_search import FOR_ADDON, UNPACKED_FOLDER, user_folder
 from flamenco_p2p.common.machine.own_folders import delete_tree, make_folder
 from flamenco_p2p.common.machine.own_names import USER_FOLDER
@@ -37,6 +36,7 @@ from flamenco_p2p.common.machine.program_folder import (
     DOWNLOADS,
     INSTALL_COMMAND,
     Staging,
+    delete_programs,
     download_version,
     programs_in,
     rank_of,
@@ -54,7 +54,6 @@ CARRIED = Path(__file__).parents[1] / "node"
 BUSY_TRIES, BUSY_PAUSE_S = 40, 0.25
 _COMMITTED = "/flamenco_p2p/committed.txt"
 _DAMAGED = (zipfile.BadZipFile, tarfile.TarError, zlib.error, EOFError, ValueError)
-_INSTALLER = "/flamenco_p2p/distribution/installer.py"
 ABANDONED_AFTER_S = 3600.0
 _noted_folders: set[Path] = set()
 
@@ -82,7 +81,7 @@ def note_addon(environ: Mapping[str, str]) -> None:
     # The folder is recorded only once. If it were recorded again while the node is being removed,
     # the record could be left behind.
     _noted_folders.add(programs)
-    if program_from_addon(environ, data_folders(environ)) is not None:
+    if program_from_addon(environ) is not None:
         with suppress(OSError):  # The node finds most add-on folders by itself anyway.
             note_addon_folder(environ, CARRIED.parent)
 
@@ -148,14 +147,12 @@ def prepare(download: Path | None, environ: Mapping[str, str]) -> Unpacked | Non
 def _repairing_download(copy: Unpacked, carried: Path | None) -> Path | None:
     """Return the newest zip that can repair a damaged copy of the program, or None.
 
-    The zip must contain the installer, and must not be older than the copy.
+    The zip must not be older than the copy.
     """
     kept = (*copy.folder.glob(DOWNLOADS), *Staging(copy.folder).program.glob(DOWNLOADS))
     for download in sorted(filter(None, (carried, *kept)), key=_rank, reverse=True):
-        with suppress(OSError, *_DAMAGED), zipfile.ZipFile(download) as archive:
-            has_installer = any(name.endswith(_INSTALLER) for name in archive.namelist())
-            if has_installer and _rank(download) >= rank_of(copy.folder):
-                return download
+        if zipfile.is_zipfile(download) and _rank(download) >= rank_of(copy.folder):
+            return download
     return None
 
 
@@ -222,7 +219,7 @@ def remove(environ: Mapping[str, str], *, lose_results: bool) -> None:
     # On Windows a program cannot delete itself, so the add-on deletes it after it has ended.
     for _ in range(BUSY_TRIES):
         with suppress(OSError):
-            delete_versions(folder)
+            delete_programs(folder)
             own_files.delete(folder.parent, USER_FOLDER)
             return
         time.sleep(BUSY_PAUSE_S)

@@ -33,8 +33,6 @@ from flamenco_p2p.common.machine.node_search import (
     machine_id,
 )
 from flamenco_p2p.common.machine.node_search import NODE_FILE as NODE_FILE
-from flamenco_p2p.common.machine.own_folders import is_link, mark_folder
-from flamenco_p2p.common.machine.own_names import is_former_tree
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
 from flamenco_p2p.rules.files import network_filesystems
 from flamenco_p2p.rules.files.network_filesystems import Mount, network_filesystem
@@ -105,7 +103,7 @@ class DataFolder:
             )
         path.mkdir(parents=True, exist_ok=True)
         _refuse_foreign_owner(path)
-        if not node_search.is_former_data_folder(path):  # there, an older node may be running
+        if not node_search.has_node_data(path):  # else a migration first marks the trees in it
             mark_data_folder(path)
         self.path, self._place = path, _real(path)
         self._has_stable_inodes = network_filesystems.has_stable_inodes(self._place, mounts)
@@ -127,7 +125,6 @@ class DataFolder:
             )
         try:
             self._check_format()
-            mark_data_folder(path)
         except BaseException:
             disk.unlock(self._lock)
             raise
@@ -246,14 +243,8 @@ class DataFolder:
 
 
 def mark_data_folder(folder: Path) -> None:
-    """Record that a folder is a node's; first mark the trees that an earlier version has made."""
-    if (folder / DATA_MARK).exists():
-        return
+    """Record that a folder is a node's."""
     with suppress(OSError):  # the node also starts on a full disk, and tries again next time
-        if node_search.is_former_data_folder(folder):
-            for tree in (*folder.glob("work/*/*"), *folder.glob("programs/*")):
-                if is_former_tree(tree.relative_to(folder).as_posix()) and not is_link(tree):
-                    mark_folder(tree, beside=tree.parent.name == "outputs")
         (folder / DATA_MARK).touch()
 
 

@@ -139,7 +139,7 @@ class _Node:
         self.worker: WorkerService | None = None
         self.temporary: TemporaryNode | None = None
         self.stop_requested = asyncio.Event()
-        self.removal = RemovalService(folder.path, lambda: self.server.url, self.stop_requested.set)
+        self.removal = RemovalService(lambda: self.server.url, self.stop_requested.set)
 
     async def open_cluster(self) -> None:
         await asyncio.to_thread(make_private, self.folder.path)

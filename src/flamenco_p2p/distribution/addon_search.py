@@ -61,7 +61,7 @@ def _is_addon(folder: Path) -> bool:
 def _places(environ: Mapping[str, str]) -> Iterator[Path]:
     """Yield the paths that may be the add-on, or may hide it. Raises `OSError`."""
     yield from noted_paths(environ, ".addon")
-    # An add-on notes its folder only once it runs, and that of version 0.3.0 never does.
+    # An add-on notes its folder only once it runs.
     if scripts := environ.get("BLENDER_USER_SCRIPTS"):
         yield from Path(scripts).glob(f"addons/{FOLDER}")
     if extensions := environ.get("BLENDER_USER_EXTENSIONS"):

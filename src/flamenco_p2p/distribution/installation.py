@@ -13,13 +13,13 @@ import psutil
 from msgspec import Struct
 
 from flamenco_p2p.bundled_files import bundled_file, installed_python, standalone_folder
-from flamenco_p2p.common.machine.installed_files import delete_versions, versions_in
 from flamenco_p2p.common.machine.node_search import UNPACKED_FOLDER
-from flamenco_p2p.common.machine.own_folders import delete_files, delete_tree
+from flamenco_p2p.common.machine.own_folders import delete_files, delete_tree, own_folders_in
 from flamenco_p2p.common.machine.program_folder import (
     DOWNLOADS,
     LINUX_START,
     Staging,
+    delete_programs,
     package_in,
     programs_in,
     rank_of,
@@ -103,7 +103,7 @@ class Installation(Struct, frozen=True):
         """Remove the installation. Raises `OSError`."""
         for path in self.installed_paths():
             if path == self.versions:
-                delete_versions(path)
+                delete_programs(path)
             else:
                 path.unlink()
         with suppress(OSError):  # fails if it still contains a node's data
@@ -116,7 +116,7 @@ class Installation(Struct, frozen=True):
         if network_filesystem(str(self.versions), mounts()) is not None:
             return  # another machine may be running one of them
         running = {Path(one.info["exe"] or "/") for one in psutil.process_iter(["exe"])}
-        folders = versions_in(self.versions)
+        folders = own_folders_in(self.versions)
         kept = {self.program, newest, Staging(newest).folder}
         for folder in folders:
             pid = folder.suffix[1:]

@@ -17,12 +17,11 @@ import psutil
 
 from flamenco_p2p import clock
 from flamenco_p2p.common.errors import Conflict
-from flamenco_p2p.common.machine.installed_files import installed_files
 from flamenco_p2p.common.machine.own_folders import (
-    BYTECODE,
     MARK,
     delete_tree,
     is_link,
+    listed_files,
     mark_folder,
 )
 from flamenco_p2p.common.machine.program_folder import Staging, rank_of, start_command, version_of
@@ -36,7 +35,6 @@ END_LIMIT_S: Final = 10.0
 LOCK_LIMIT_S: Final = 600.0
 _POLL_S: Final = 0.25
 _LOCK: Final = "lock"
-_STAGED: Final = {_LOCK, "files", "part", "ready", "ready.part", "sitecustomize.py", BYTECODE}
 
 CommandFor = Callable[[Path, Sequence[str]], tuple[Sequence[str], Mapping[str, str]]]
 """Returns the command and the environment that run the program in a folder with some arguments."""
@@ -85,7 +83,7 @@ def install(
                 raise NewerInstalled(newest)
             names = replacing.files_in(unpacked)
             if replacing.is_copy(place, of=unpacked):
-                replacing.write_list(place, {*names, *installed_files(place)}, place, staging)
+                replacing.write_list(place, {*names, *(listed_files(place) or ())}, place, staging)
                 return
             if (obstacle := replacing.in_the_way(place, unpacked)) is not None:
                 raise _not_own(obstacle, place)
@@ -110,12 +108,12 @@ def _not_own(obstacle: Path, place: Path) -> Conflict:
 
 
 def _is_staging_folder(folder: Path) -> bool:
-    """Return whether a folder is free, or an installer's. Earlier ones left only their lock."""
+    """Return whether a folder is free, or an installer's. The lock is made before the mark."""
     try:
         names = {path.name for path in folder.iterdir()}
         if is_link(folder) or not names or MARK in names:
             return not is_link(folder)
-        return _LOCK in names and names <= _STAGED and not (folder / _LOCK).stat().st_size
+        return names == {_LOCK} and not (folder / _LOCK).stat().st_size
     except FileNotFoundError:  # another installer may have deleted it just now
         return True
     except NotADirectoryError:
@@ -207,6 +205,7 @@ def _replace(place: Path, staging: Staging) -> None:
         _wait_until_unused(place, staging.program)
     disk.write_atomically(staging.ready, b"")
     disk.flush(staging.folder)
+    replacing.set_aside(place, staging.program)
     replacing.overwrite(place, staging)
     disk.delete_file(staging.ready)
     disk.flush(staging.folder)

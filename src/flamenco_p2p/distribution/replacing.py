@@ -11,7 +11,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
 
-from flamenco_p2p.common.machine.installed_files import installed_files
 from flamenco_p2p.common.machine.own_folders import (
     BYTECODE,
     MARK,
@@ -22,10 +21,11 @@ from flamenco_p2p.common.machine.own_folders import (
     list_text,
     listed_files,
 )
-from flamenco_p2p.common.machine.program_folder import DOWNLOADS, Staging, start_file
+from flamenco_p2p.common.machine.program_folder import DOWNLOADS, Staging, package_in, start_file
 from flamenco_p2p.distribution.packing import script
 from flamenco_p2p.system import disk
 
+SET_ASIDE: Final = "replaced-program"
 _WINDOWS_BINARIES: Final = (".exe", ".dll", ".pyd")
 _FLUSHES_AT_ONCE: Final = 16  # a disk commits simultaneous flushes together
 
@@ -52,9 +52,9 @@ def copy_durably(source: Path, target: Path) -> None:
 
 def in_the_way(place: Path, program: Path) -> Path | None:
     """Return a person's file or link that installing a program in `place` would replace or pass."""
-    names, own = {*files_in(program)}, installed_files(place)
-    if own and listed_files(place) is None:  # an earlier version has not listed its Python's files
-        own |= names
+    if _has_unlisted_program(place):  # `set_aside` frees all names
+        return None
+    names, own = {*files_in(program)}, listed_files(place) or set()
     for folder in sorted({parent for name in names for parent in name.parents} - {Path()}):
         if is_link(place / folder) or ((place / folder).is_file() and folder not in own):
             return place / folder
@@ -69,6 +69,29 @@ def in_the_way(place: Path, program: Path) -> Path | None:
     return None
 
 
+def set_aside(place: Path, program: Path) -> None:
+    """If `place` has a program without a list, move away the entries whose names `program` needs.
+
+    Nothing tells that program's files from a person's, so none may be deleted. And a mixture of two
+    programs may not start. After an interruption, call this again.
+    """
+    if not _has_unlisted_program(place) or (start := start_file(place)) is None:
+        return
+    needed = {place / name.parts[0] for name in files_in(program)}
+    (aside := disk.unused_path(place, f"{SET_ASIDE}-")).mkdir()
+    # The entries by which a repeated call recognises the program go last.
+    for entry in sorted(needed, key=lambda one: (one.match(DOWNLOADS), one in start.parents)):
+        if os.path.lexists(entry):
+            disk.rename_durably(entry, aside / entry.name)
+
+
+def _has_unlisted_program(place: Path) -> bool:
+    if (start := start_file(place)) is None or listed_files(place) is not None:
+        return False
+    # A person's own Python for Windows has a `python.exe`, too, and may lie beside a download.
+    return package_in(place) is not None or (start.suffix != ".exe" and any(place.glob(DOWNLOADS)))
+
+
 def write_list(folder: Path, names: Collection[Path], place: Path, staging: Staging) -> None:
     """Record which files are the program's in a folder that is or becomes `place`."""
     _write(folder / MARK, list_text(place.name, names), staging, mode=0o644)
@@ -76,7 +99,7 @@ def write_list(folder: Path, names: Collection[Path], place: Path, staging: Stag
 
 def overwrite(place: Path, staging: Staging) -> None:
     """Give `place` the files of the staged program. After an interruption, call it again."""
-    names, former = files_in(staging.program), installed_files(place)
+    names, former = files_in(staging.program), listed_files(place) or set()
     write_list(place, {*former, *names}, place, staging)
     entries = _forward_starts(place, staging)
     obsolete = (former | {entry.relative_to(place) for entry in entries}) - {*names}
@@ -84,8 +107,6 @@ def overwrite(place: Path, staging: Staging) -> None:
     for name in sorted(names, key=lambda name: _turn(place / name)):
         if place / name not in entries:
             _put(name, place, staging)
-        if name.match(DOWNLOADS):
-            delete_files(place, [one for one in obsolete if one.match(DOWNLOADS)])
     delete_files(place, obsolete)
     delete_bytecode(place, names)
     _flush(place, {name.parent for name in names})
@@ -130,9 +151,9 @@ def _forward_starts(place: Path, staging: Staging) -> list[Path]:
     return entries
 
 
-def _turn(target: Path) -> tuple[bool, bool, bool]:
-    """Order the files: older add-ons need the download first, and Python its libraries."""
-    return not target.match(DOWNLOADS), target.suffix == ".exe", target.exists()
+def _turn(target: Path) -> tuple[bool, bool]:
+    """Order the files: Python needs its libraries first."""
+    return target.suffix == ".exe", target.exists()
 
 
 def _put(name: Path, place: Path, staging: Staging) -> None:

@@ -15,7 +15,6 @@ import psutil
 
 from flamenco_p2p.bundled_files import standalone_folder
 from flamenco_p2p.common.errors import Conflict
-from flamenco_p2p.common.machine.installed_files import installed_files, write_list
 from flamenco_p2p.common.machine.node_search import OWN_FOLDER, folder_name, machine_id
 from flamenco_p2p.common.machine.own_folders import delete_tree
 from flamenco_p2p.common.machine.program_folder import LINUX_START, Staging
@@ -137,7 +136,5 @@ def remove_program() -> None:
     """Raises `OSError`."""
     if _is_own_command():
         COMMAND.unlink()
-    if PROGRAM.is_dir():
-        write_list(PROGRAM, installed_files(PROGRAM))  # an earlier installer has left none
     for folder in (Staging(PROGRAM).folder, PROGRAM):
         delete_tree(folder)

@@ -102,6 +102,7 @@ server.serve_forever()
 
 def test_a_node_that_lacks_the_request_to_stop_is_stopped_by_a_signal(stopped: Farm) -> None:
     stopped.data_dir.mkdir()
+    (stopped.data_dir / "node.json").write_text('{"private_key": ""}')
     argv = (sys.executable, "-c", OLD_NODE, stopped.data_dir)
     with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as old:
         try:

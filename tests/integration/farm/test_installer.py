@@ -1,6 +1,7 @@
 """The installer as a process, with small programs that print what their files contain."""
 
 import itertools
+import re
 import shutil
 import signal
 import subprocess
@@ -10,11 +11,12 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.common.errors import Conflict
-from flamenco_p2p.common.machine.installed_files import delete_versions
 from flamenco_p2p.common.machine.own_folders import MARK
+from flamenco_p2p.common.machine.program_folder import delete_programs
 from flamenco_p2p.distribution import installer, packing
 from flamenco_p2p.distribution.installation import Installation
 from flamenco_p2p.distribution.installer import NewerInstalled, install
+from flamenco_p2p.distribution.replacing import SET_ASIDE
 from tests.trials.software import interrupted_installer
 
 pytestmark = pytest.mark.linux
@@ -32,9 +34,6 @@ def unpack(folder: Path, version: str) -> Path:
         f"flamenco_p2p/only_in_{version}.py": version,
         f"flamenco-p2p-{version}-linux-x86_64": "",
     }
-    files[f"flamenco_p2p-{version}.dist-info/RECORD"] = "\n".join(
-        (*files, f"flamenco_p2p-{version}.dist-info/RECORD")
-    )
     for name, text in files.items():
         path = folder / version / name
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -65,7 +64,7 @@ def test_a_whole_version_starts_after_an_interruption_at_each_step(
         shutil.rmtree(tmp_path)
         old, new = unpack(tmp_path, "1.0"), unpack(tmp_path, "2.0")
         if not is_first:
-            shutil.copytree(old, place)
+            install(old, place)
         argv = [sys.executable, interrupted_installer.__file__, fault, str(step), new, place]
         done = subprocess.run(argv, capture_output=True, text=True)
         if "interrupted" not in done.stdout:
@@ -170,19 +169,16 @@ def write_by_hand(folder: Path, *names: str) -> dict[str, bytes]:
     return dict.fromkeys(names, b"made by hand")
 
 
-@pytest.mark.parametrize("has_list", [True, False])
 def test_peoples_files_in_the_programs_folders_outlast_update_and_removal(
-    has_list: bool, tmp_path: Path, place: Path
+    tmp_path: Path, place: Path
 ) -> None:
     theirs = write_by_hand(place, "bin/before.sh")
     install(unpack(tmp_path, "1.0"), place)
-    if not has_list:  # as released installers leave it
-        (place / MARK).unlink()
     theirs |= write_by_hand(place, "bin/after.sh", "bin/tools/a.py", "flamenco_p2p/mine.py")
     theirs |= write_by_hand(place, "flamenco-p2p-0.1-my-notes.txt")
     install(new := unpack(tmp_path, "2.0"), place)
     assert read_folder(place) == read_folder(new) | theirs
-    delete_versions(place.parent)
+    delete_programs(place.parent)
     assert packing.read_folder(place) == theirs
 
 
@@ -209,19 +205,32 @@ def test_nothing_is_installed_through_a_link(tmp_path: Path, place: Path) -> Non
     assert read_folder(moved) == before
 
 
-def test_a_released_version_for_linux_is_deleted_by_its_download_and_its_neighbours_stay(
-    tmp_path: Path,
+def test_a_program_without_a_list_is_set_aside_whole_after_a_kill_at_each_step(
+    tmp_path: Path, place: Path
 ) -> None:
-    versions = tmp_path / "data/flamenco-p2p/program"
-    old = unpack(versions, "1.0").rename(versions / "1.0-0123456789ab")
-    (old / "bin/python").write_text("in no package's record")
-    download = packing.one_file(read_folder(old), "linux-x86_64", "1.0")
-    (old / "flamenco-p2p-1.0-linux-x86_64").write_bytes(download)
-    theirs = write_by_hand(versions, "my-scenes/shot.blend", "notes.txt", f"{old.name}/bin/my.sh")
-    install(new := unpack(tmp_path, "2.0"), versions / "2.0-0123456789ab")
+    for step in itertools.count():
+        shutil.rmtree(tmp_path)
+        shutil.copytree(unpack(tmp_path, "1.0"), place)
+        write_by_hand(place, "bin/mine.sh", "notes.txt")
+        before, new = read_folder(place), unpack(tmp_path, "2.0")
+        argv = [sys.executable, interrupted_installer.__file__, "kill", str(step), new, place]
+        done = subprocess.run(argv, capture_output=True, text=True)
+        install(new, place)
 
-    installation = Installation(versions / "2.0-0123456789ab", tmp_path)
-    installation.update()
-    assert read_folder(versions) == theirs | packing.below("2.0-0123456789ab", read_folder(new))
-    installation.remove()
-    assert packing.read_folder(versions) == theirs
+        assert output_of(place) == output_of(new), step
+        delete_programs(place.parent)
+        assert (place / "notes.txt").exists()
+        left = packing.read_folder(place).items()
+        assert {re.sub(rf"{SET_ASIDE}-\w+/", "", name): one for name, one in left} == before, step
+        if "interrupted" not in done.stdout:
+            assert done.returncode == 0, done.stderr
+            break
+
+
+def test_a_persons_python_beside_a_download_is_not_set_aside(tmp_path: Path, place: Path) -> None:
+    theirs = write_by_hand(place, "python/python.exe", "flamenco-p2p-1.0-windows-x64-setup.exe")
+    (new := unpack(tmp_path, "2.0")).joinpath("python").mkdir()
+    (new / "python/python.exe").touch()
+    with pytest.raises(Conflict, match="Move that away"):
+        install(new, place)
+    assert packing.read_folder(place) == theirs

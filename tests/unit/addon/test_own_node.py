@@ -61,7 +61,6 @@ def carry(version: str, committed: str = "1", *, system="linux-x86_64", status=0
         )
         archive.writestr(COMMITTED, committed)
         archive.writestr(f"{PACKAGE}/_version.py", f"__version__ = '{version}'")
-        archive.writestr(f"{PACKAGE}/distribution/installer.py", "")
     return path
 
 
@@ -262,5 +261,5 @@ def test_only_a_program_that_the_addon_unpacks_first_has_come_with_it(is_first: 
         note_origin(os.environ, is_from_addon=False)  # as the lines of `/get` do
     carry("2.0.0")
     click()
-    assert (program_from_addon(os.environ, ()) is not None) == is_first
+    assert (program_from_addon(os.environ) is not None) == is_first
     assert [*noted_paths(os.environ, ".addon")] == [own_program.CARRIED.parent]

@@ -10,7 +10,7 @@ import pytest
 
 from flamenco_p2p.cli import early_announcement
 from flamenco_p2p.cli.early_announcement import announce_early
-from flamenco_p2p.data_folder import default_folder
+from flamenco_p2p.data_folder import default_folder, mark_data_folder
 
 TOKEN = "5e" * 32
 
@@ -32,6 +32,7 @@ def announced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[list[
     with HTTPServer(("127.0.0.1", 0), Handler) as server:
         (tmp_path / "address").write_text(f"http://127.0.0.1:{server.server_port}")
         (tmp_path / "token").write_text(TOKEN)
+        mark_data_folder(tmp_path)
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         yield bodies
         server.shutdown()

@@ -1,4 +1,4 @@
-"""Where the add-on is found, and whether a program has come with it."""
+"""Where the add-on is found."""
 
 import os
 import shutil
@@ -80,32 +80,3 @@ def test_a_deleted_blender_is_gone_but_one_on_an_unplugged_drive_may_have_the_ad
     assert is_in_any_blender() is None
     (home / "apps/another program").mkdir()
     assert is_in_any_blender() is False
-
-
-@pytest.mark.parametrize(
-    ("steps", "is_from_addon"),
-    [
-        (("note", "linux-x86_64", "node"), True),
-        (("linux-x86_64", "note", "node"), False),  # get.sh
-        (("note", "node", "linux-x86_64"), False),  # pipx and the add-on, then the file
-        (("linux-x86_64", "node"), False),
-        (("windows-x64.zip", "node", "note"), True),  # each start rewrites the note
-        (("note", "node"), False),  # get.ps1 kept no zip
-    ],
-)
-def test_the_origin_of_a_released_program_is_read_from_its_files_once(
-    home: Path, steps: tuple[str, ...], is_from_addon: bool
-) -> None:
-    programs, notes = addon_notes.programs_folder(os.environ), addon_notes.notes_folder(os.environ)
-    (programs / "one/bin").mkdir(parents=True)
-    (programs / "one/bin/flamenco-p2p").touch()
-    files = {"note": notes / "0123.path", "node": home / "data/token"}
-    for second, step in enumerate(steps):
-        file = files.get(step, programs / f"one/flamenco-p2p-0.3.0-{step}")
-        file.parent.mkdir(exist_ok=True)
-        file.touch()
-        os.utime(file, (second, second))
-    expected = programs if is_from_addon else None
-    assert addon_notes.program_from_addon(os.environ, [home / "data"]) == expected
-    (programs / "one/flamenco-p2p-9.0.0-windows-x64.zip").touch()
-    assert addon_notes.program_from_addon(os.environ, [home / "data"]) == expected

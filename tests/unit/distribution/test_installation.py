@@ -8,8 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.common.machine.installed_files import write_list
-from flamenco_p2p.common.machine.own_folders import make_folder
+from flamenco_p2p.common.machine.own_folders import MARK, list_text, make_folder
 from flamenco_p2p.distribution import installation
 from flamenco_p2p.distribution.installation import Installation
 from flamenco_p2p.distribution.replacing import files_in
@@ -24,7 +23,7 @@ def version(home: Path, name: str) -> Installation:
     (program / "bin/flamenco-p2p").write_text(f"#!/bin/sh\necho {name} $1\n")
     (program / "bin/flamenco-p2p").chmod(0o755)
     (program / f"flamenco-p2p-{name}-linux").touch()
-    write_list(program, {*files_in(program)})
+    (program / MARK).write_bytes(list_text(name, files_in(program)))
     return Installation(program, home)
 
 

@@ -74,7 +74,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @asynccontextmanager
 async def running(home: Path) -> AsyncIterator[RemovalService]:
-    node = RemovalService(home / "data", lambda: URL, pytest.fail)
+    node = RemovalService(lambda: URL, pytest.fail)
     async with background(node.run()):
         yield node
 
@@ -117,7 +117,7 @@ async def test_a_node_that_is_kept_never_searches_again(home: Path) -> None:
         await until(lambda: stored_stage() == Stage.SHOWN)
         await node.keep()
         assert not node.is_asking
-    await asyncio.wait_for(RemovalService(home, lambda: URL, pytest.fail).run(), 60)
+    await asyncio.wait_for(RemovalService(lambda: URL, pytest.fail).run(), 60)
 
 
 @pytest.mark.linux
@@ -125,5 +125,5 @@ async def test_a_node_that_is_kept_never_searches_again(home: Path) -> None:
 async def test_a_program_that_came_another_way_never_searches(home: Path, origin) -> None:
     if origin is not None:
         await note_origin(origin)
-    await asyncio.wait_for(RemovalService(home, lambda: URL, pytest.fail).run(), 60)
+    await asyncio.wait_for(RemovalService(lambda: URL, pytest.fail).run(), 60)
     assert await asyncio.to_thread(stored_stage) is None

@@ -7,7 +7,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from flamenco_p2p.common.machine import own_files
-from flamenco_p2p.common.machine.installed_files import versions_in
 from flamenco_p2p.common.machine.node_search import DATA_MARK
 from flamenco_p2p.common.machine.own_folders import (
     Contents,
@@ -72,11 +71,9 @@ def _has_own_content(file: Path, data_dir: Path) -> bool:
 
 def _trees(data_dir: Path, folders: list[Path]) -> list[Path]:
     """Return the marked folders in those of the node's folders that are no links."""
-    places = ("work/inputs", "work/outputs", "programs", "submitting")
+    places = ("work/inputs", "work/outputs", "programs", "submitting", updates.FOLDER)
     parents = {data_dir / place for place in places}.intersection(folders)
-    trees = [tree for parent in parents for tree in own_folders_in(parent)]
-    has_updates = data_dir / updates.FOLDER in folders
-    return [*trees, *(versions_in(data_dir / updates.FOLDER) if has_updates else ())]
+    return [tree for parent in parents for tree in own_folders_in(parent)]
 
 
 def _last_files(data_dir: Path) -> list[Path]:

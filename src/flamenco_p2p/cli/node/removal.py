@@ -17,10 +17,16 @@ from flamenco_p2p.cli.node import own_data
 from flamenco_p2p.common.errors import InternalError
 from flamenco_p2p.common.machine import own_files
 from flamenco_p2p.common.machine.addon_notes import programs_folder
-from flamenco_p2p.common.machine.installed_files import delete_versions, versions_in
 from flamenco_p2p.common.machine.node_search import OWN_FOLDER, user_folder
-from flamenco_p2p.common.machine.own_folders import Contents, contents_of, delete_tree, is_link
+from flamenco_p2p.common.machine.own_folders import (
+    Contents,
+    contents_of,
+    delete_tree,
+    is_link,
+    own_folders_in,
+)
 from flamenco_p2p.common.machine.own_names import CACHE_FOLDER, USER_FOLDER
+from flamenco_p2p.common.machine.program_folder import delete_programs
 from flamenco_p2p.data_folder import NODE_FILE, DataFolder, cache_folder, default_folder
 from flamenco_p2p.distribution import blender_wheel, service
 from flamenco_p2p.distribution.installation import installation, runs_from
@@ -70,7 +76,7 @@ def finish_on_windows(folder: DataFolder | None, *, with_program: bool = True) -
         return
     found = [own_data.find(folder.path)] if folder is not None else []
     if with_program and (programs := _unpacked_programs()) is not None:
-        for version in versions_in(programs):
+        for version in own_folders_in(programs):
             delete_tree(version, ignore_errors=True)
             found.append(contents_of(version))
         found.append(Contents([], [programs]))
@@ -111,7 +117,7 @@ def remove_program() -> str:
     if (programs := _unpacked_programs()) is not None:
         if runs_on("win32"):
             return f"{done} Its folder is deleted in a moment: {programs}"
-        if not delete_versions(programs):
+        if not delete_programs(programs):
             return f"{done} {_stays(programs)}"
         with suppress(OSError):  # the user's own files stay
             programs.parent.rmdir()

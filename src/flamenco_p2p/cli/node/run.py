@@ -61,6 +61,7 @@ from flamenco_p2p.features.software.updates import delete_unused_builds, read_st
 from flamenco_p2p.library.target import NodeNotResponding
 from flamenco_p2p.rules.cluster.network_interfaces import why_unreachable
 from flamenco_p2p.rules.network_obstacles import for_foreign_networks
+from flamenco_p2p.store.migrations.folder_marks import add_missing_marks
 from flamenco_p2p.system import disk, networks, resources
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.errors import is_disk_full
@@ -262,6 +263,7 @@ def open_data_folder(data_dir: Path) -> Iterator[DataFolder]:
         DiskReserve(data_dir).make_room_for_start()
         adopt_data_folder(data_dir)
         folder = DataFolder(data_dir)
+        add_missing_marks(data_dir)
         folder.write_start_command(installed_command())
         write_template(data_dir)
     except OSError as error:

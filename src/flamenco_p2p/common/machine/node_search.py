@@ -24,12 +24,7 @@ DATA_MARK = ".flamenco-p2p-node"
 """It makes a folder a node's data folder."""
 SUBFOLDER = "flamenco-p2p-data"
 _NAME_DIGITS = 12
-_FORMER_MARKS = {  # a folder of a version without the mark has one of these files and contents
-    NODE_FILE: b'"private_key"',
-    f"{NODE_FILE}.old": b'"private_key"',
-    "program": b'"flamenco_p2p.cli"',
-    "raft.db": b"SQLite format 3",
-}
+_NODE_DATA = {NODE_FILE: b'"private_key"', "raft.db": b"SQLite format 3"}
 _BEFORE_THE_FIRST_START = frozenset(
     (
         *("flamenco-p2p.toml", "job-types", "hooks"),  # people prepare these for a node
@@ -53,18 +48,18 @@ def data_folder_in(named: Path) -> Path:
     if "logs" in names:
         names = names - {"logs"} | {f"logs/{path.name}" for path in named.glob("logs/*")}
     is_free = DATA_MARK in names or names <= _BEFORE_THE_FIRST_START
-    if is_free or is_former_data_folder(named) or named in usual_folders(os.environ):
+    if is_free or has_node_data(named) or named in usual_folders(os.environ):
         return named
     return data_folder_in(named / SUBFOLDER)
 
 
-def is_former_data_folder(folder: Path) -> bool:
-    """Return whether a node has used a folder, also one of a version that left no mark."""
-    for name, content in _FORMER_MARKS.items():
+def has_node_data(folder: Path) -> bool:
+    """Return whether a folder has a node's identity or log, with or without the hidden mark."""
+    for name, content in _NODE_DATA.items():
         with suppress(OSError), (folder / name).open("rb") as file:
             if content in file.read(4096):
                 return True
-    return read_address(folder) is not None and read_token(folder) is not None
+    return False
 
 
 def read_address(folder: Path) -> str | None:
@@ -104,11 +99,10 @@ def folders_in(places: Iterable[Path], system_id: str) -> Iterator[Path]:
 def _folder_in(place: Path, prefix: str, system_id: str) -> Path:
     """Return a machine's data folder in one place.
 
-    Up to version 0.2.0, a Mac named it by a hardware address, and noted no machine in it. Such a
-    folder keeps its name: the installed version looks there for the update that it starts. Of
-    several, that with the running update counts, then one with this machine, then the last used.
+    A Mac's stored folder may be named by a hardware address, and name no machine. Of several
+    folders, one that names this machine counts, then the last used.
     """
-    found: list[tuple[bool, bool, float, Path]] = []
+    found: list[tuple[bool, float, Path]] = []
     if sys.platform == "darwin":
         import json
 
@@ -116,8 +110,7 @@ def _folder_in(place: Path, prefix: str, system_id: str) -> Path:
             with suppress(OSError, ValueError, AttributeError):
                 machine = json.loads((folder / NODE_FILE).read_bytes()).get("machine", "")
                 if machine in ("", machine_hash(system_id)):
-                    runs_here = folder.resolve() in Path(__file__).resolve().parents
-                    found.append((runs_here, machine != "", folder.stat().st_mtime, folder))
+                    found.append((machine != "", folder.stat().st_mtime, folder))
     return max(found)[-1] if found else place / (prefix + folder_name(system_id))
 
 

@@ -1,9 +1,8 @@
 """The names of the single files that the program writes in its data folder and its caches.
 
 The program deletes only what it has made. Folders prove that by a mark (`own_folders`).
-These files are recognised by name instead: they are too many or too small for a mark each, and
-released versions must still be able to read their folders. A name in these tables never allows
-deleting a whole tree.
+These files are recognised by name instead: they are too many or too small for a mark each.
+A name in these tables never allows deleting a whole tree.
 """
 
 from __future__ import annotations
@@ -103,16 +102,3 @@ CACHE_FOLDER: Final = Names(
 )
 
 USER_FOLDER: Final = Names(_START_SCRIPTS)
-
-_FORMER_TREES: Final = (
-    rf"work/(inputs/{_SHORT}(-own)?(~[0-9]+)?|outputs/{_ID})"
-    rf"|programs/(blender-[0-9.]+|ffmpeg)-{_SHORT}"
-)
-
-
-def is_former_tree(path: str) -> bool:
-    """Return whether a path in the data folder is named like a folder that an earlier release made.
-
-    Those releases put no marker file into their folders, so only the name can tell.
-    """
-    return re.fullmatch(_FORMER_TREES, path) is not None

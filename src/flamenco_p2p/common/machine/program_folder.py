@@ -1,4 +1,4 @@
-"""Tells which version an unpacked program is, and how it starts. All functions block."""
+"""Tells which version an unpacked program is and how it starts, and deletes it. All block."""
 
 from __future__ import annotations
 
@@ -6,10 +6,11 @@ from contextlib import suppress
 from pathlib import Path
 
 from ..versions import Rank, version_key
+from .own_folders import delete_tree, own_folders_in
 
 INSTALL_COMMAND = "install-unpacked"
 DOWNLOADS = "flamenco-p2p-*-*-*"
-"""A program keeps its download for other machines. Add-ons of 0.3.0 read the version from it."""
+"""A program keeps its download for other machines, and the add-on repairs the program from it."""
 COMMITTED_FILE = "committed.txt"
 PYTHON_FILE = "packages-for.txt"
 """In an update: the cache tag of the installed Python, or the folder of one that was brought."""
@@ -54,6 +55,16 @@ def start_command(folder: Path) -> tuple[str, ...]:
 def programs_in(folder: Path) -> list[Path]:
     """Return the versions that lie side by side in a folder."""
     return sorted(filter(start_file, folder.glob("*")))
+
+
+def delete_programs(folder: Path) -> bool:
+    """Delete the programs and the installers' scratch folders in a folder. Raises `OSError`.
+
+    Return whether that folder is gone, too.
+    """
+    for program in own_folders_in(folder):
+        delete_tree(program)
+    return delete_tree(folder)
 
 
 def package_in(folder: Path) -> Path | None:

@@ -17,16 +17,11 @@
         Add-Type -AssemblyName System.IO.Compression.FileSystem
         [IO.Compression.ZipFile]::ExtractToDirectory("$new.zip", $new)
         $unpacked = "$new\flamenco-p2p\python"
-        if (Test-Path -LiteralPath "$unpacked\packages\flamenco_p2p\distribution\installer.py") {
-            # Add-ons read the version from the zip, and would replace a program without one.
-            $version = & "$unpacked\python.exe" -P -c 'import flamenco_p2p; print(flamenco_p2p.__version__)'
-            Move-Item -Force -LiteralPath "$new.zip" -Destination "$new\flamenco-p2p-$version-windows-x64.zip"
-            & "$unpacked\python.exe" -P -m flamenco_p2p.cli install-unpacked $new $place
-            if ($LASTEXITCODE -notin 0, 3) { return } # 3: a newer version stays, and is started
-        } elseif (-not (Test-Path -LiteralPath $place)) {
-            Write-Host "The farm has only an older version for Windows. Update its machines at $farm, then try again."
-            return
-        }
+        # The node offers the zip to other machines, and the add-on repairs the program from it.
+        $version = & "$unpacked\python.exe" -P -c 'import flamenco_p2p; print(flamenco_p2p.__version__)'
+        Move-Item -Force -LiteralPath "$new.zip" -Destination "$new\flamenco-p2p-$version-windows-x64.zip"
+        & "$unpacked\python.exe" -P -m flamenco_p2p.cli install-unpacked $new $place
+        if ($LASTEXITCODE -notin 0, 3) { return } # 3: a newer version stays, and is started
     } finally {
         Remove-Item -Recurse -Force -LiteralPath $scratch -ErrorAction SilentlyContinue
     }

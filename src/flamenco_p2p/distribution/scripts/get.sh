@@ -10,13 +10,7 @@ install_service() ( # 3: the node has to be root's own
     chmod a+rx "$scratch"
     chmod a+r "$file" # the service offers its copy to other machines
     XDG_DATA_HOME=$scratch sh "$file" --version > /dev/null || exit 2
-    for program in "$scratch"/flamenco-p2p/program/* "$place"; do # an older download lacks the command
-        if "$program/bin/flamenco-p2p" install-service --help > /dev/null 2>&1; then
-            "$program/bin/flamenco-p2p" install-service "$@"
-            exit
-        fi
-    done
-    exit 3
+    "$scratch"/flamenco-p2p/program/*/bin/flamenco-p2p install-service "$@"
 )
 main() { # runs only once the whole script has arrived
     farm=@FARM@

@@ -5,7 +5,6 @@ import logging
 import os
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from pathlib import Path
 from typing import Final
 
 from flamenco_p2p.common.errors import Refused
@@ -26,8 +25,8 @@ STAGE_NOTE: Final = "addon-question"
 class RemovalService:
     """`url`: this node's address on this machine. `stop` stops the node."""
 
-    def __init__(self, data_dir: Path, url: Callable[[], str], stop: Callable[[], None]) -> None:
-        self._data_dir, self._url, self._stop = data_dir, url, stop
+    def __init__(self, url: Callable[[], str], stop: Callable[[], None]) -> None:
+        self._url, self._stop = url, stop
         self._stage = Stage.HAS_ADDON
         self._changing_stage = asyncio.Lock()
         self._leaving = asyncio.Lock()
@@ -79,7 +78,7 @@ class RemovalService:
 
     def _read_stage(self) -> Stage:
         """Blocks."""
-        program = addon_notes.program_from_addon(os.environ, [self._data_dir])
+        program = addon_notes.program_from_addon(os.environ)
         if program is None or not runs_from(program):
             return Stage.KEPT
         stored = addon_notes.read_note(os.environ, STAGE_NOTE)

@@ -32,7 +32,7 @@ from flamenco_p2p.bundled_files import (
     with_this_console,
 )
 from flamenco_p2p.common.errors import Conflict
-from flamenco_p2p.common.machine.own_folders import delete_tree
+from flamenco_p2p.common.machine.own_folders import delete_tree, own_folders_in
 from flamenco_p2p.common.machine.program_folder import COMMITTED_FILE, version_in
 from flamenco_p2p.common.machine.program_folder import PYTHON_FILE as PYTHON_FILE
 from flamenco_p2p.common.versions import Rank, version_key
@@ -139,15 +139,13 @@ def write_state(data_dir: Path, state: UpdateState) -> None:
 def delete_unused_builds(data_dir: Path) -> None:
     if not (data_dir / FOLDER).is_dir():
         return
-    from flamenco_p2p.common.machine.installed_files import versions_in  # few machines need it
-
     state = read_state(data_dir)
     tried = state.canary.order.build if state.canary else None
     used = filter(None, (state.current, tried, state.way_back.build if state.way_back else None))
     builds = [PACKAGE.parent, *(build_folder(data_dir, one) for one in used)]
     pythons = filter(None, (brought_python(data_dir, one) for one in builds))
     kept = {one.name for one in (*builds, *pythons)}
-    for folder in versions_in(data_dir / FOLDER):
+    for folder in own_folders_in(data_dir / FOLDER):
         if folder.name not in kept:
             delete_tree(folder, ignore_errors=True)
 

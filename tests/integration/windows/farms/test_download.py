@@ -11,7 +11,9 @@ from downloads import signing
 from downloads.release_files import DOWNLOADS, obstacles
 from downloads.windows import launcher
 from flamenco_p2p import __version__
+from flamenco_p2p.common.machine.own_folders import MARK, list_text
 from flamenco_p2p.distribution.archives import addon_name, write_addon_with_node
+from flamenco_p2p.distribution.replacing import files_in
 from flamenco_p2p.worker.programs import EMBEDDED_SCRIPT
 from tests import NO_POWER
 from tests.integration.windows.farms.built_downloads import (
@@ -88,8 +90,9 @@ def beside_another_python(windows, monkeypatch) -> None:
 @pytest.mark.usefixtures("beside_another_python")
 def test_a_program_in_the_users_folder_deletes_itself_from_its_page(windows, built) -> None:
     own = rf"{HOME}\AppData\Local\flamenco-p2p"
-    shutil.unpack_archive(built[".zip"], windows.file(rf"{own}\program\current"))
-    shutil.copy(built[".zip"], windows.file(rf"{own}\program\current"))  # as released add-ons do
+    shutil.unpack_archive(built[".zip"], place := windows.file(rf"{own}\program\current"))
+    shutil.copy(built[".zip"], place)
+    (place / MARK).write_bytes(list_text(place.name, files_in(place)))  # as the installer does
     pc = on_windows(windows, rf"{own}\program\current\flamenco-p2p\flamenco-p2p.exe")
     pc.start("--solo", "--no-worker")
     report = pc.remove_from_page()

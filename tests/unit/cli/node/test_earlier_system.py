@@ -84,7 +84,7 @@ def test_a_mac_keeps_the_folder_that_was_named_by_its_hardware_address(
 
 @pytest.mark.usefixtures("mac")
 @pytest.mark.posix
-def test_of_several_folders_a_mac_keeps_the_last_used_or_that_of_the_running_update(
+def test_of_several_folders_a_mac_keeps_the_one_that_names_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (last,) = tmp_path.glob("flamenco-p2p/*")
@@ -93,8 +93,6 @@ def test_of_several_folders_a_mac_keeps_the_last_used_or_that_of_the_running_upd
     identity_under("mac", monkeypatch)
     os.utime(last, (1, 1))
     assert default_folder([]) == last
-    monkeypatch.setattr(node_search, "__file__", str(other / "updates" / "node_search.py"))
-    assert default_folder([]) == other
 
 
 @pytest.mark.posix
