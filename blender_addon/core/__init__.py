@@ -8,5 +8,7 @@ copied into the add-on's archive.
 Everything else that waits runs in a `Background`.
 """
 
-VERSION = "0.1.0"
-"""The version of the program that contains the add-on."""
+# The add-on's archive has the program's version in place of this import.
+from flamenco_p2p import __version__ as VERSION  # noqa: N812
+
+__all__ = ["VERSION"]

@@ -1,4 +1,4 @@
-"""Updates the add-on in its own folder, to the newer version that a node offers.
+"""Updates the add-on in its own folder, to the version that a node offers.
 
 Blender's own installers would put the update beside this add-on if that is of the other kind
 (extension or legacy add-on) or from another repository. They would also drop the node's program
@@ -13,7 +13,6 @@ import io
 import shutil
 import time
 import zipfile
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
@@ -21,7 +20,7 @@ from flamenco_p2p.common.machine.own_folders import delete_tree
 from flamenco_p2p.common.versions import version_key
 
 from . import VERSION
-from .errors import FarmError, RequestRefused
+from .errors import FarmError
 from .farm_client import ADDON_REPOSITORY, FarmClient
 from .find_node import ORIGIN, Node
 from .own_program import BUSY_PAUSE_S, BUSY_TRIES, CARRIED
@@ -31,18 +30,15 @@ _ORIGIN = ORIGIN.relative_to(FOLDER)
 
 
 @dataclass(frozen=True)
-class NewerAddon:
+class VersionMismatch:
+    """A node that refuses this add-on, because it has another `version`."""
+
     node: Node
     version: str
 
-
-def find_newer_addon(client: FarmClient) -> NewerAddon | None:
-    # The farm is usable even if its node offers no add-on.
-    with suppress(RequestRefused, LookupError):
-        version = client.addon()["version"]
-        if version_key(version) > version_key(VERSION):
-            return NewerAddon(client.node, version)
-    return None
+    @property
+    def is_node_newer(self) -> bool:
+        return version_key(self.version) > version_key(VERSION)
 
 
 def update(client: FarmClient, folder: Path = FOLDER) -> None:

@@ -1,7 +1,4 @@
-"""Records for the node's answers, and the functions that read them from JSON.
-
-Fields may be missing from an answer, since the node may be older or newer than the add-on.
-"""
+"""Records for the node's answers, and the functions that read them from JSON."""
 
 from __future__ import annotations
 
@@ -11,7 +8,7 @@ from itertools import takewhile
 from typing import Any, NamedTuple, TypeVar
 
 from flamenco_p2p.common.jobs.following import FINAL_STATUSES
-from flamenco_p2p.common.jobs.plain_views import ALMOST_FULL, view_of
+from flamenco_p2p.common.jobs.progress import ALMOST_FULL
 from flamenco_p2p.common.notices import jobs as codes
 from flamenco_p2p.common.text import job_title
 
@@ -39,7 +36,7 @@ class Worker:
     status: str = "offline"
     here: bool = False
     card: str = ""  # This is the name of the worker's largest graphics card.
-    # This says whether the worker is available, such as "in use". Older nodes send "".
+    # This says whether the worker is available, such as "in use".
     state: str = ""
     text: str = ""  # This describes `state` for people, and completes the sentence "NAME is ...".
     # True if somebody uses the machine, but it still renders this artist's jobs.
@@ -48,8 +45,6 @@ class Worker:
     @property
     def is_ready(self) -> bool:
         """Whether the worker would render a job that is submitted from this machine."""
-        if not self.state:
-            return self.status == "awake"
         if self.state == "in use":
             return self.here or self.takes_own
         return self.state in ("ready", "rendering")
@@ -308,9 +303,6 @@ class ExistingOutput(NamedTuple):
     # These are the names of the job's files that are in the output folder already.
     existing: list[str]
     others: list[str]  # These are the existing files that the farm has not made.
-    # True if `others` are kept as .old files when results replace them. Older nodes do not keep
-    # them.
-    keeps_others: bool = True
     # These files among `others` are frames that the artist has retouched. They stay unless the farm
     # renders a different picture for them.
     retouched: Sequence[str] = ()
@@ -432,7 +424,7 @@ def read_job(raw: Json) -> Job:
     whole = raw.get("set") or {}
     # A set with only one job is shown as a plain job, as on the farm's page.
     whole = {} if whole.get("size") == 1 else whole
-    summary = raw.get("summary") or {}  # Nodes of version 0.1.0 send no summary.
+    summary = raw.get("summary") or {}
     job = _read(
         Job,
         summary,
@@ -455,7 +447,7 @@ def read_job(raw: Json) -> Job:
         has_copies=bool(raw.get("storage")),
         listed=(raw,),
     )
-    return with_view(job, view_of(raw))
+    return with_view(job, raw["view"])
 
 
 def with_view(job: Job, view: Json) -> Job:

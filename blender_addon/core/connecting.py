@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
-from .errors import FarmClosed, FarmError
+from .errors import FarmClosed, FarmError, NodeOfOtherVersion
 from .farm_client import FarmClient
 from .find_node import Node
 
@@ -43,6 +43,8 @@ def _farm_at(url: str) -> Farm | None:
         return Farm(url, str(FarmClient(Node(url)).cluster().get("farm") or url))
     except FarmClosed:
         return Farm(url, "Closed farm")
+    except NodeOfOtherVersion as error:
+        return Farm(url, f"Farm with version {error.version}")
     # The original Flamenco manager also answers the search, but must not be listed as a farm.
     except FarmError as error:
         is_locked = getattr(error, "status", None) == 401

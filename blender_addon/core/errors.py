@@ -6,6 +6,10 @@ import traceback
 from collections import deque
 
 from flamenco_p2p.common.errors import FarmError as FarmError
+from flamenco_p2p.common.handshake import CallerKind, other_version
+
+from . import VERSION
+from .find_node import Node
 
 
 class NodeUnreachable(FarmError):
@@ -49,7 +53,17 @@ class FarmClosed(RequestRefused):
 
 
 class NotFound(RequestRefused):
-    """The node answered with status 404: the object does not exist, or the node is too old."""
+    """The node answered with status 404: the object does not exist."""
+
+
+class NodeOfOtherVersion(FarmError):
+    """A node answers, but it has another version than the add-on."""
+
+    def __init__(self, node: Node, version: str) -> None:
+        worded = other_version(CallerKind.ADDON, VERSION, version, node.address)
+        super().__init__(worded.problem, worded.remedy)
+        self.node = node
+        self.version = version
 
 
 class Stopped(FarmError):

@@ -19,9 +19,20 @@ from pathlib import Path
 from typing import IO, Any
 from urllib.parse import quote, urlencode, urlsplit
 
-from . import answers
+from flamenco_p2p.common import handshake
+from flamenco_p2p.common.errors import OtherVersion
+
+from . import VERSION, answers
 from .background import ProgressReporter
-from .errors import FarmClosed, FarmError, NodeUnreachable, NotFound, NotTheNode, RequestRefused
+from .errors import (
+    FarmClosed,
+    FarmError,
+    NodeOfOtherVersion,
+    NodeUnreachable,
+    NotFound,
+    NotTheNode,
+    RequestRefused,
+)
 from .find_node import Node, own_node
 
 # This must exceed the 10 s for which a node holds a request while the farm has no manager.
@@ -32,6 +43,7 @@ CLOSED_HEADER = "X-Flamenco-Closed"
 ADDRESSEE_HEADER = "X-Flamenco-Addressee"
 _ANOTHER_NODE = 421  # A node answers with this status if a request is addressed to another node.
 ADDON_REPOSITORY = "/blender"
+_USER_AGENT = handshake.user_agent(VERSION, handshake.CallerKind.ADDON)
 _V3 = "/api/v3"
 _P2P = "/api/p2p/v1"
 _SHOTS = f"{_P2P}/shot-submissions"
@@ -53,7 +65,6 @@ class FarmClient:
     """
 
     node: Node
-    software: str = "flamenco-p2p add-on"
 
     async def pause(self, reporter: ProgressReporter[Any], seconds: float) -> None:
         """Wait between two tries of a request, blocking the thread.
@@ -68,11 +79,13 @@ class FarmClient:
         """Return the farm's state as the node sees it, and check that the right node answers.
 
         This should be the first request to a node, since any program may have taken over the port
-        of a killed node. Raises `NotTheNode` if something else answers.
+        of a killed node. Raises `NotTheNode` if something else answers, and `NodeOfOtherVersion`.
         """
         headers = {ADDRESSEE_HEADER: self.node.id} if self.node.id else None
         try:
-            found = self._json("GET", f"{_P2P}/cluster", headers=headers, timeout_s=5)
+            found = self._json(
+                "GET", f"{_P2P}/cluster", headers=headers, timeout_s=5, is_first=True
+            )
         except RequestRefused as error:
             if error.is_from_a_node and error.status not in (404, _ANOTHER_NODE):
                 raise
@@ -156,9 +169,7 @@ class FarmClient:
         return answers.read_job(self._json("GET", f"{_P2P}/jobs/{job_id}?notices=all"))
 
     def whole_set(self, row: answers.Job) -> answers.Job:
-        with suppress(NotFound):  # Older nodes lack this route.
-            return answers.with_view(row, self._json("GET", f"{_P2P}/sets/{row.set_id}/view"))
-        return row
+        return answers.with_view(row, self._json("GET", f"{_P2P}/sets/{row.set_id}/view"))
 
     def test_frames(self, job_id: str) -> list[answers.ComparedFrame]:
         return answers.read_test_frames(job_id, self._json("GET", f"{_P2P}/jobs/{job_id}/cells"))
@@ -276,24 +287,19 @@ class FarmClient:
         of them or if `replace` is true.
         """
         # The request has no time limit, since the node may have to read the files.
-        with suppress(NotFound):
-            found = self._json("POST", f"{_P2P}/existing-output", wanted, timeout_s=None)
-            return answers.ExistingOutput(
-                existing=[*found["existing"]],
-                others=[*found["others"]],
-                keeps_others=bool(found.get("keeps_others")),
-                retouched=[*found.get("retouched", ())],
-            )
-        # Older nodes lack this route. They deliver new frames beside the existing ones.
-        return answers.ExistingOutput([], [])
+        found = self._json("POST", f"{_P2P}/existing-output", wanted, timeout_s=None)
+        return answers.ExistingOutput(
+            existing=[*found["existing"]],
+            others=[*found["others"]],
+            retouched=[*found.get("retouched", ())],
+        )
 
     def changed_frames(self, body: Mapping[str, Any]) -> answers.ChangedFrames:
         """Ask which frames of a saved scene differ from its last version.
 
         `body` is the same as for the scene's submission.
         """
-        # The node refuses if it is too old, or if no frame can be kept.
-        with suppress(RequestRefused):
+        with suppress(RequestRefused):  # The node refuses if no frame can be kept.
             raw = self._json("POST", f"{_P2P}/changed-frames", body, timeout_s=None)
             return answers.read_changed_frames(raw)
         return answers.ChangedFrames()
@@ -384,12 +390,14 @@ class FarmClient:
         headers: Mapping[str, str] | None = None,
         timeout_s: float | None = TIMEOUT_S,
         target: IO[bytes] | None = None,
+        is_first: bool = False,
     ) -> bytes:
         """Send one request, and return the answer's body or write it to `target`.
 
-        Raises `NodeUnreachable` or `RequestRefused`.
+        `is_first` says that the node's version is not known yet. Raises `NodeUnreachable`,
+        `NodeOfOtherVersion` or `RequestRefused`.
         """
-        all_headers = {"User-Agent": self.software, "From": quote(submitter()), **(headers or {})}
+        all_headers = {"User-Agent": _USER_AGENT, "From": quote(submitter()), **(headers or {})}
         if self.node.token:
             all_headers["Authorization"] = f"Bearer {self.node.token}"
         content: bytes | IO[bytes] | None = None
@@ -413,9 +421,20 @@ class FarmClient:
             raise NodeUnreachable(
                 f"The node at {self.node.address} does not answer: {_describe(error)}."
             ) from error
+        version = response.getheader(handshake.VERSION_HEADER)
+        if version and response.status == OtherVersion.status:
+            raise NodeOfOtherVersion(self.node, version)
         if response.status >= 300:
             raise self._refusal(response, answer)
+        if is_first and not version:
+            self._require_same_version()
         return answer
+
+    def _require_same_version(self) -> None:
+        """Ask for the version of a node whose answer names none, as those up to 0.5.0 do."""
+        build = self._json("GET", f"{_V3}/version", timeout_s=5).get("git")
+        if (version := handshake.version_in_build(str(build))) not in ("", VERSION):
+            raise NodeOfOtherVersion(self.node, version)
 
     def _refusal(self, response: http.client.HTTPResponse, answer: bytes) -> RequestRefused:
         status, message = response.status, _error_message(response.status, answer)

@@ -23,7 +23,7 @@ from flamenco_p2p.common.machine.node_search import LEFT_FARMS_FILE, NODE_FILE, 
 
 from . import own_program, processes
 from .background import ProgressReporter
-from .errors import FarmError, NodeUnreachable, StartFailed
+from .errors import FarmError, NodeOfOtherVersion, NodeUnreachable, StartFailed
 from .farm_client import FarmClient
 from .find_node import PROGRAM, Node, data_folders, own_node, recorded_program
 from .network_obstacle import read_obstacle
@@ -250,7 +250,8 @@ def read_output(output: IO[bytes]) -> str:
 
 def _answers(node: Node) -> bool:
     try:
-        FarmClient(node).cluster()
+        with suppress(NodeOfOtherVersion):
+            FarmClient(node).cluster()
     except NodeUnreachable:
         return False
     return True

@@ -29,7 +29,6 @@ from .watch import View
 SELFTEST_LIMIT_S = 900.0
 ENDING_LIMIT_S = 30.0
 LOG_LINES = 40
-_USAGE_ERROR = 2  # The program exits with this status if it does not know an option.
 
 
 @dataclass(frozen=True)
@@ -82,24 +81,18 @@ def _selftest(data_folder: Path | None, environ: Mapping[str, str]) -> list[str]
     for command, variables in installed_programs(environ):
         variables |= {DATA_DIR: str(data_folder)} if data_folder else {}
         try:
-            status, output, report = _run_selftest(command, variables, "--with-node")
-            if report:
-                return [*lines, *report.splitlines()]
-            if status == _USAGE_ERROR:  # Older programs lack the option `--with-node`.
-                status, output, report = _run_selftest(command, variables)
+            status, output, report = _run_selftest(command, variables)
         except FarmError as error:
             lines += ["## The selftest could not run", "", str(error), ""]
             continue
         if report:
-            return [*lines, *report.splitlines(), *_node_log(data_folder)]
+            return [*lines, *report.splitlines()]
         lines += _quoted(f"The selftest ended with the status {status}, without a report", output)
     lines = lines or ["No selftest has run: the node's program is not installed on this machine."]
     return [*lines, *_node_log(data_folder)]
 
 
-def _run_selftest(
-    command: Command, environ: Mapping[str, str], *options: str
-) -> tuple[int, str, str]:
+def _run_selftest(command: Command, environ: Mapping[str, str]) -> tuple[int, str, str]:
     """Run a program's selftest, and return its exit status, its output and its report.
 
     The report is "" if the program wrote none. Raises `FarmError` if the program cannot start.
@@ -109,7 +102,7 @@ def _run_selftest(
         tempfile.TemporaryFile() as output,
     ):
         file, report = Path(folder, "report.txt"), ""
-        arguments = "selftest", *options, "--report", str(file)
+        arguments = "selftest", "--with-node", "--report", str(file)
         process = processes.start((*command, *arguments), output, environ)
         try:
             process.wait(SELFTEST_LIMIT_S)

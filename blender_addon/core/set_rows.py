@@ -6,7 +6,6 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from flamenco_p2p.common.formats.prefixes import shared_length
-from flamenco_p2p.common.jobs.plain_views import set_view_of
 
 from .answers import Job, with_view
 
@@ -60,7 +59,8 @@ def set_row(jobs: Sequence[Job]) -> Job:
         settings={"render_output_path": paths[0][: shared_length(paths)]},
         deadline=first_late(jobs).deadline,
     )
-    return with_view(row, set_view_of(row.listed))
+    # A set has no view if its jobs were deleted while the node listed them.
+    return with_view(row, row.listed[0].get("set_view") or row.listed[0]["view"])
 
 
 def with_expected_jobs(row: Job) -> Job:

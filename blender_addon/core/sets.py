@@ -13,7 +13,7 @@ from flamenco_p2p.common.jobs.following import FINAL_STATES
 from flamenco_p2p.common.jobs.variants import Combination, placed
 
 from .answers import Submission
-from .errors import FarmError, NotFound, RequestRefused, Stopped
+from .errors import FarmError, RequestRefused, Stopped
 from .farm_client import FarmClient, submitter
 from .formatting import counted
 from .remote_node import Uploads
@@ -26,8 +26,6 @@ from .submission import (
     request_for_missing,
     submit_scene,
 )
-
-UPDATE = "Update the machines on the farm's page, under Machines."
 
 
 def request_for_combination(request: JobRequest, name: str, one: Combination) -> JobRequest:
@@ -66,8 +64,6 @@ def submit_set(
     saved_ns = Path(first.blendfile).stat().st_mtime_ns
     jobs = [submit_scene(client, first, reporter, uploads)]
     try:
-        if others and not client.job(jobs[0]).set_id:
-            raise FarmError("The farm's manager is too old for sets of jobs.", UPDATE)
         for request in others:
             count, total = len(jobs), len(others) + 1
             notice = f"Submitting job {count + 1} of {total}"
@@ -128,10 +124,7 @@ def submit_files(
         raise FarmError(
             "Submitting saved files needs a node here.", "Add this machine to the farm."
         )
-    try:
-        state = client.begin_files(wanted, str(uuid.uuid4()))
-    except NotFound:
-        raise FarmError("This machine's node is too old to submit saved files.", UPDATE) from None
+    state = client.begin_files(wanted, str(uuid.uuid4()))
     try:
         while state["state"] not in FINAL_STATES:
             reporter.report(Submission(notice=state["notice"]))

@@ -278,7 +278,7 @@ def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
         files, paths = files_of(output, settings), {}
     passes = [*map(output.name_of, files.passes)]
     seen = look(names=[*paths], replace=request.replace, passes=passes)
-    found, others, keeps_others = seen.existing, seen.others, seen.keeps_others
+    found, others = seen.existing, seen.others
     if others and not request.replace:
         foreign = [one for one in others if one not in seen.retouched]
         noun = "frame" if not output.video and all(one in paths for one in foreign) else "file"
@@ -293,11 +293,6 @@ def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
         # This job type has no `overwrite` setting, so its results replace existing files only after
         # an explicit request.
         look(names=[*paths], replace=True, passes=passes)
-    if not keeps_others:
-        # Older nodes do not report which files of render passes exist in a shared folder. So all
-        # such files that the node has not reported are protected from overwriting, too.
-        unseen = sorted({*passes} - {*found})
-        _protect(Path(output.folder, name) for name in (*others, *unseen))
     return request
 
 

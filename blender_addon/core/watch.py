@@ -18,7 +18,7 @@ from typing import Any
 
 from flamenco_p2p.common.notices.jobs import HOLDS_UP
 
-from .addon_update import NewerAddon, find_newer_addon
+from .addon_update import VersionMismatch
 from .answers import (
     NO_CONNECTION,
     Action,
@@ -33,7 +33,15 @@ from .answers import (
 )
 from .background import start_thread
 from .connecting import Farm, find_farms
-from .errors import FarmError, NodeNotResponding, NodeUnreachable, NotFound, RequestRefused
+from .errors import (
+    FarmError,
+    NodeNotResponding,
+    NodeOfOtherVersion,
+    NodeUnreachable,
+    NotFound,
+    RequestRefused,
+    unexpected,
+)
 from .farm_client import FarmClient
 from .find_node import Node, origin, own_node
 from .formatting import current_job
@@ -53,7 +61,6 @@ RESULTS_EVERY_S = 4.0  # The main job's source files and output folder are check
 SEARCH_EVERY_S = 60.0
 PICTURE_DELAY_S = 6.0  # A frame's picture may arrive this much later than the frame is reported.
 LOOKS_AT_OFFER_S = 600.0
-INCOMPATIBLE = FarmError("The add-on does not match the farm's version.")
 
 MAX_JOBS = 5
 # Unfinished jobs are sought only among this many newest jobs, since the job list is requested every
@@ -87,7 +94,7 @@ class View:
     trust_question: NetworkObstacle | None = None
     is_paused: bool = False
     plans: tuple[Plan, ...] = ()  # Each plan says what one machine does when the queue is done.
-    newer_addon: NewerAddon | None = None
+    mismatch: VersionMismatch | None = None  # If this is set, `node` is None.
     # This is the id of the job that the panel shows in full. None selects the newest job.
     main_id: str | None = None
 
@@ -117,7 +124,6 @@ class Watch:
 
     submitter: str
     cache_file: Path  # The farm's job types are cached in this file.
-    software: str
     blender: str = ""  # This is the path of the running Blender's executable.
     find: Callable[[], Node | None] = own_node
     search: Callable[[], tuple[Farm, ...]] = find_farms
@@ -138,7 +144,6 @@ class Watch:
         # announced twice.
         self._announced: set[str] = set()
         self._results = Results()
-        self._newer_addon: NewerAddon | None = None
         self._viewed_s = self._refreshed_s = float("-inf")
         self._slow_refreshed_s = self._searched_s = float("-inf")
         self.comparison_due_s = self._offer_seen_s = float("-inf")
@@ -224,8 +229,8 @@ class Watch:
                 self._note_stopped_jobs(before if before.node == self.view.node else View())
             except FarmError as error:
                 self._show(self._offline_view(error))
-            except (LookupError, TypeError, ValueError, AttributeError):
-                self._show(replace(self._offline_view(INCOMPATIBLE), newer_addon=self._newer_addon))
+            except (LookupError, TypeError, ValueError, AttributeError) as error:
+                self._show(self._offline_view(unexpected(error)))
             self._refreshed_s = began_s
             return self.view
 
@@ -269,9 +274,6 @@ class Watch:
         job_types, tags, cards = known.job_types, known.tags, known.cards
         is_due = time.monotonic() - self._slow_refreshed_s > SLOW_REFRESH_EVERY_S
         if is_due or known is not self.view or not job_types:
-            # Look for a newer add-on first. If this add-on cannot read the answers below, it can
-            # then still offer the update.
-            self._newer_addon = find_newer_addon(client)
             job_types = read_job_types(raw := client.job_types())
             if job_types != known.job_types:
                 save_job_types(self.cache_file, raw)
@@ -299,7 +301,6 @@ class Watch:
             trust_question=read_trust_question(cluster),
             is_paused=bool(cluster.get("paused")),
             plans=read_plans(cluster),
-            newer_addon=self._newer_addon,
         )
 
     def _load_jobs(self, client: FarmClient, before: View) -> tuple[tuple[Job, ...], str]:
@@ -345,8 +346,7 @@ class Watch:
         if now_s - self._viewed_s > VIEWED_FOR_S or not (is_new or now_s >= self._folder_due_s):
             return jobs
         before = main.in_folder.job_id
-        # The request fails if the node is too old, or the job has just been deleted.
-        with suppress(FarmError):
+        with suppress(FarmError):  # The job may have just been deleted.
             main = replace(main, in_folder=client.folder_contents(main.id))
         # The folder now has the frames of another version, as after a revert on the farm's page. So
         # the jobs' versions are requested again.
@@ -410,7 +410,7 @@ class Watch:
         for node in (self.find(), Node(elsewhere) if elsewhere else None):
             if node is None:
                 continue
-            client = FarmClient(node, self.software)
+            client = FarmClient(node)
             try:
                 return client, client.cluster()
             except NodeUnreachable as error:
@@ -423,8 +423,10 @@ class Watch:
         raise failure or NodeUnreachable("No node is running on this machine.")
 
     def _offline_view(self, error: FarmError) -> View:
-        nearby_farms = self.view.nearby_farms
-        if time.monotonic() - self._searched_s > SEARCH_EVERY_S:
+        nearby_farms, mismatch = self.view.nearby_farms, None
+        if isinstance(error, NodeOfOtherVersion):
+            mismatch = VersionMismatch(error.node, error.version)
+        elif time.monotonic() - self._searched_s > SEARCH_EVERY_S:
             self._searched_s = time.monotonic()
             nearby_farms = self.search()
         return View(
@@ -438,6 +440,7 @@ class Watch:
             is_frozen=isinstance(error, NodeNotResponding),
             setup=read_setup(self.blender),
             nearby_farms=nearby_farms,
+            mismatch=mismatch,
         )
 
 
@@ -509,7 +512,7 @@ def _with_checked_files(client: FarmClient, job: Job) -> Job:
     """Note on a job whether its files have changed, or else why that cannot be checked."""
     try:
         return client.with_changes(job)
-    except NotFound:  # The node is too old, or the job has just been deleted.
+    except NotFound:  # The job has just been deleted.
         return job
     except FarmError as error:
         # The artist relies on this check only for a finished job or test, so only those get a
@@ -520,8 +523,7 @@ def _with_checked_files(client: FarmClient, job: Job) -> Job:
 
 
 def _with_version(client: FarmClient, job: Job) -> Job:
-    # The node may be too old, or still busy comparing the two .blend files.
-    with suppress(FarmError):
+    with suppress(FarmError):  # The node may still be busy comparing the two .blend files.
         return replace(job, as_version=client.job_version(job.id))
     return job
 
@@ -549,7 +551,7 @@ def with_folder(client: FarmClient, job: Job) -> Job:
     if folder := job.metadata.get(RESULTS_FOLDER):
         return replace(job, folder=frames_folder(job.settings, folder))
     files: Mapping[str, Any] = {}
-    with suppress(RequestRefused):  # Older nodes lack this route.
+    with suppress(RequestRefused):  # The job may have just been deleted.
         files = client.files(job.id)
     planned = frames_folder(job.settings, str(files.get("folder") or ""))
     return replace(job, folder=str(files.get("scripted_folder") or planned))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from .errors import FarmError, NotFound
+from .errors import FarmError
 from .farm_client import FarmClient
 
 
@@ -20,11 +20,11 @@ class Plan(NamedTuple):
 
 
 def read_plans(cluster: Mapping[str, Any]) -> tuple[Plan, ...]:
-    """Return what each running machine will do when the queue is done. Older nodes do not say."""
+    """Return what each running machine will do when the queue is done."""
     return tuple(
         Plan(one["id"], one["name"], *(one["power"][key] for key in Plan._fields[2:]))
         for one in cluster.get("nodes") or ()
-        if one.get("online") and one.get("power") and not one.get("temporary")
+        if one.get("online") and not one.get("temporary")
     )
 
 
@@ -41,9 +41,7 @@ def choose(client: FarmClient, plans: Sequence[Plan], change: Mapping[str, str])
     for plan in plans:
         try:
             client.change_when_done(plan.node, change)
-        except NotFound:  # noqa: PERF203 -- a request takes far longer
-            problems.append(f"{plan.name} is too old for this. Update it.")
-        except FarmError as error:
+        except FarmError as error:  # noqa: PERF203 -- a request takes far longer
             problems.append(f"{plan.name}: {error}")
     if problems:
         raise FarmError(" ".join(problems))

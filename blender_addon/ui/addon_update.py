@@ -1,4 +1,4 @@
-"""The button that installs the farm's newer add-on, and loads it without a restart of Blender."""
+"""The button that installs the farm's add-on, and loads it without a restart of Blender."""
 
 import importlib
 import sys
@@ -10,21 +10,29 @@ import bpy
 
 from ..core import addon_update
 from ..core.farm_client import FarmClient
+from . import own_node
 from .session import PACKAGE, session
-from .widgets import close_popups, show_message
+from .widgets import close_popups, draw_button, draw_text, show_message
 
 RETRY_S = 0.5
+UPDATE = "flamenco_p2p.update_addon"
 
 
-def draw(layout, view):
-    if view.newer_addon is None:
-        return
+def draw(layout, width, view):
+    """Draw that the node has another version, and the buttons that bring both to the same one."""
     if _is_updating():
         layout.label(text="Updating the add-on", icon="SORTTIME")
-    else:
-        column = layout.column(align=True)
-        column.label(text="The farm has a newer add-on", icon="INFO")
-        column.operator("flamenco_p2p.update_addon", icon="IMPORT")
+        return
+    draw_text(layout, width, view.problem, "ERROR", f"{view.problem} {view.remedy}")
+    if view.mismatch.is_node_newer:
+        draw_button(layout, UPDATE, "Update the Add-on", "IMPORT")
+        return
+    if not (view.mismatch.node.is_here and view.setup.is_outdated):
+        draw_text(layout, width, view.remedy, "BLANK1")
+        draw_button(layout, "flamenco_p2p.open_page", "Open the Farm's Page", "URL")
+    own_node.draw(layout, width, view)
+    # The farm may have gone back to its version on purpose.
+    draw_button(layout, UPDATE, "Use the Farm's Older Add-on", "LOOP_BACK")
 
 
 def _is_updating():
@@ -39,20 +47,20 @@ def _is_updating():
 class FLAMENCO_P2P_OT_update_addon(bpy.types.Operator):
     """Install the farm's version of this add-on. Your preferences stay, and Blender stays open"""
 
-    bl_idname = "flamenco_p2p.update_addon"
+    bl_idname = UPDATE
     bl_label = "Update the Add-on"
 
     @classmethod
     def poll(cls, _context):
-        return session().watch.view.newer_addon is not None and not _is_updating()
+        return session().watch.view.mismatch is not None and not _is_updating()
 
     def execute(self, _context):
         current = session()
-        newer = current.watch.view.newer_addon
-        update = partial(addon_update.update, FarmClient(newer.node, current.watch.software))
+        mismatch = current.watch.view.mismatch
+        update = partial(addon_update.update, FarmClient(mismatch.node))
         close_popups()
         current.updating = current.run_in_background(
-            "updates the add-on", update, lambda _: _load_soon(newer.version)
+            "updates the add-on", update, lambda _: _load_soon(mismatch.version)
         )
         current.stale = True
         # Timers do not run without a window, so the update is loaded at Blender's next start.

@@ -31,7 +31,9 @@ def draw(layout, width, view):
         if view.trust_question is not None:
             network_obstacle.draw_trust_question(layout, view.trust_question)
         own_node.draw(layout, width, view)
-        addon_update.draw(layout, view)
+        return
+    if view.mismatch is not None:
+        addon_update.draw(layout, width, view)
         return
     if view.looking:
         layout.label(text="Connecting to the farm", icon="SORTTIME")
@@ -39,9 +41,6 @@ def draw(layout, width, view):
     draw_text(
         layout, width, short_text(view.problem), "INFO", f"{view.problem} {view.remedy}".strip()
     )
-    if view.newer_addon is not None:  # A node answers, but this add-on is too old to understand it.
-        addon_update.draw(layout, view)
-        return
     own_node.draw(layout, width, view)
     for farm in view.nearby_farms:
         text = f"Use “{farm.name}” at {farm.url.partition('://')[2]}"

@@ -429,7 +429,8 @@ class FLAMENCO_P2P_OT_open_page(bpy.types.Operator):
 
     def execute(self, _context):
         current = session()
-        if (node := current.watch.view.node) is None:
+        view = current.watch.view
+        if (node := view.mismatch.node if view.mismatch else view.node) is None:
             self.report({"ERROR"}, "There is no connection to the farm")
             return {"CANCELLED"}
         current.run_in_background("opens a page", lambda: webbrowser.open(node.url) and None)

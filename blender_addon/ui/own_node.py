@@ -9,7 +9,7 @@ from bpy.props import BoolProperty
 
 from ..core import own_program
 from ..core.background import Background
-from ..core.errors import FarmError
+from ..core.errors import FarmError, NodeOfOtherVersion
 from ..core.farm_client import FarmClient
 from ..core.find_node import origin
 from ..core.own_node import NO_DOWNLOAD, describe_start, start_node
@@ -47,18 +47,16 @@ def _start_error(view):
 
 def _draw_start(column, width, view):
     setup = view.setup
-    if (obstacle := setup.obstacle) is not None and not _runs_here(view):
+    if _runs_here(view) or (view.mismatch is not None and view.mismatch.node.is_here):
+        if setup.is_outdated:
+            column.operator("flamenco_p2p.start_node", text="Update This Machine", icon="IMPORT")
+    elif (obstacle := setup.obstacle) is not None:
         # If the add-on is connected to a farm, it is no problem that it carries no node: the artist
         # may only want to submit.
-        if obstacle != NO_DOWNLOAD or view.node is None:
+        if obstacle != NO_DOWNLOAD or (view.node is None and view.mismatch is None):
             _draw_problem(column, width, obstacle, "INFO")
         if view.node is not None:
             column.operator("flamenco_p2p.get_node", icon="URL")
-        return
-    if _runs_here(view) and not setup.is_outdated:
-        return
-    if _runs_here(view):
-        column.operator("flamenco_p2p.start_node", text="Update This Machine", icon="IMPORT")
     # The node may hang, or it was killed and a silent program has taken its port. Only a new start
     # can tell.
     elif view.is_frozen:
@@ -118,6 +116,10 @@ def _start(reporter, at_login, blender, farm):
     `at_login` says whether the node should start at login. None leaves that setting as it is.
     """
     client = FarmClient(start_node(reporter, blender=blender, farm=farm))
+    try:
+        client.cluster()
+    except NodeOfOtherVersion as error:  # The panel shows what to do.
+        return f"The node runs, with version {error.version}"
     try:
         # An autostart that is already on is left alone, as it may be set to start at boot rather
         # than at login.

@@ -11,7 +11,6 @@ from typing import Any
 
 import bpy
 
-from ..core import VERSION
 from ..core.answers import Submission
 from ..core.background import Background, ProgressReporter
 from ..core.errors import FarmError, NodeUnreachable
@@ -30,7 +29,6 @@ class Session:
         self.watch = Watch(
             submitter=submitter(),
             cache_file=_config_folder() / "job-types.json",
-            software=f"flamenco-p2p add-on/{VERSION} Blender/{bpy.app.version_string}",
             blender=bpy.app.binary_path,
             is_submitting=lambda: self.submitting is not None,
         )
@@ -82,13 +80,15 @@ class Session:
 
     @property
     def client(self) -> FarmClient:
-        """Return a client for the node. Raises `NodeUnreachable` if there is none."""
-        node = self.watch.view.node
-        if node is None:
+        """Return a client for the node. Raises `NodeUnreachable` if there is none to use."""
+        view = self.watch.view
+        if view.mismatch is not None:
+            raise NodeUnreachable(view.problem, view.remedy)
+        if view.node is None:
             raise NodeUnreachable(
                 "There is no connection to the farm.", "Press “Add This Machine to the Farm”."
             )
-        return FarmClient(node, self.watch.software)
+        return FarmClient(view.node)
 
     @property
     def waiting_text(self) -> str:

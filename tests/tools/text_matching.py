@@ -21,7 +21,6 @@ SAFE = {
     "derives a task's role from its name": ("rules/jobs/task_roles.py",),
     "reads what released versions have stored or sent": (
         "rules/released_sentences.py",
-        "common/jobs/plain_views.py: _IN_0_1_0",  # the add-on can import none of the others
     ),
     "reads the lines of a child process": (
         "cli/addon.py: result.stdout", "submit/job_settings.py: line",

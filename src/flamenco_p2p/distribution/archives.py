@@ -34,6 +34,7 @@ _COPIES: Final = "program"  # the add-on's folder with modules of this program
 _MANIFEST: Final = "blender_manifest.toml"
 _SOURCE_VERSION: Final = "0.1.0"
 """The version in the source. The archive gets the program's, so that Blender offers updates."""
+_VERSION_IMPORT: Final = r"(?m)^from flamenco_p2p import __version__ as VERSION.*"
 _DATE: Final = (2026, 1, 1, 0, 0, 0)  # for all files, so that the same source makes the same bytes
 
 _PACKAGE: Final = Path(__file__).parents[1]
@@ -97,7 +98,7 @@ def write_addon_with_node(download: Path, target: Path | IO[bytes], url: str = "
 def _with_version(path: Path) -> str:
     text = path.read_text(encoding="utf-8").replace(f'"{_SOURCE_VERSION}"', f'"{__version__}"')
     old, new = (f"({', '.join(one.split('.'))})" for one in (_SOURCE_VERSION, __version__))
-    return text.replace(old, new)
+    return re.sub(_VERSION_IMPORT, f'VERSION = "{__version__}"', text.replace(old, new))
 
 
 def _addon_files(source: Path) -> dict[str, str]:

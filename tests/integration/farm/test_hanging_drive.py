@@ -60,7 +60,6 @@ def test_commands_and_panel_say_that_they_could_not_check_a_jobs_files(started, 
     watch = Watch(
         submitter=job["submitter"],
         cache_file=tmp_path / "types",
-        software="test",
         find=lambda: here,
     )
     watch.refresh()

@@ -414,9 +414,7 @@ def test_a_finished_job_tells_that_a_frame_was_emptied_or_deleted(farm: Farm, fi
     changes = f"/jobs/{job['id']}/changes"
     assert ask(farm, "GET", changes).json()["lost_results"] == ""
     here = own_node({DATA_DIR: str(farm.data_dir)})
-    watch = Watch(
-        submitter=job["submitter"], cache_file=folder / "types", software="test", find=lambda: here
-    )
+    watch = Watch(submitter=job["submitter"], cache_file=folder / "types", find=lambda: here)
     frame = next(folder.glob("*.png"))
     missing = f"results are missing: frame {int(frame.stem)}"
     for lose in (lambda: frame.write_bytes(b""), frame.unlink):

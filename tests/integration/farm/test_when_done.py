@@ -193,9 +193,7 @@ def test_people_and_programs_keep_it_on_and_a_warning_can_be_cancelled(
     assert "anna shuts down within a minute" in anna.run("status").output
     assert "anna stays on" in anna.run("when-done", "--cancel").output
     anna.rounds()
-    addon.choose(
-        FarmClient(Node(anna.url), "test"), addon.read_plans(anna.cluster()), {"once": "sleep"}
-    )
+    addon.choose(FarmClient(Node(anna.url)), addon.read_plans(anna.cluster()), {"once": "sleep"})
     anna.end_a_queue()
     anna.says("sleeps within a minute")
     system.presence = Presence(idle_s=1)

@@ -126,9 +126,7 @@ def test_all_say_to_stay_connected_until_the_frames_have_arrived(page: Page, tmp
             press_in_menu(page, "Quit on this machine", "Menu")
             expect(page.locator("confirm-button", has_text="Quit?")).to_contain_text(warning)
             assert warning in in_terminal(node.url, "status")
-            panel = Watch(
-                submitter="", cache_file=tmp_path / "t", software="", find=lambda: Node(node.url)
-            )
+            panel = Watch(submitter="", cache_file=tmp_path / "t", find=lambda: Node(node.url))
             assert in_thread(panel.refresh).unplugging.severity == "warning"
             assert panel.view.unplugging.details.startswith(warning)
             page.goto("about:blank")
@@ -170,7 +168,7 @@ def test_a_jobs_page_says_that_a_delivered_frame_has_another_name(page, node, tm
     page.goto(f"{node.url}/jobs/{job}?tab=problems")
     expect(page.locator("job-header")).to_contain_text("have other names")
     expect(page.locator(".problems .message")).to_contain_text("0001 (farm).png")
-    panel = Watch(submitter="", cache_file=tmp_path / "t", software="", find=lambda: Node(node.url))
+    panel = Watch(submitter="", cache_file=tmp_path / "t", find=lambda: Node(node.url))
     [notice] = in_thread(panel.refresh).jobs[0].about("delivery")
     assert notice.line == "Some results have other names"
 

@@ -118,7 +118,7 @@ class Onlooker:
         return messages
 
     def _all_say(self, state: str, text: str) -> None:
-        [in_panel] = absence_lines(FarmClient(Node(self.url), "").workers("anna", {}))
+        [in_panel] = absence_lines(FarmClient(Node(self.url)).workers("anna", {}))
         assert re.fullmatch(rf"bert is {text}\.", in_panel)
         headline = "Rendering one job on one machine."
         status = in_terminal(self.url, "status")
@@ -236,8 +236,6 @@ def test_all_agree_however_a_machine_goes(
         for command in (["status"], ["workers"], ["why", "shot"]):
             assert in_terminal(url, *command).startswith(NO_NETWORK)
         assert "they do not know of this change" in anna.run("pause", "shot")
-        panel = Watch(
-            submitter="", cache_file=tmp_path / "types", software="", find=lambda: Node(url)
-        )
+        panel = Watch(submitter="", cache_file=tmp_path / "types", find=lambda: Node(url))
         assert in_thread(panel.refresh).disconnected.startswith(NO_NETWORK)
         look.page.goto("about:blank")

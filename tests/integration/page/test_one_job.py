@@ -393,9 +393,7 @@ def test_frames_from_before_an_override_are_named_everywhere_and_rendered_again(
     farm.ask("POST", f"/api/p2p/v1/jobs/{job}/frames", {"frames": "3"})
     work(node, anna, lambda _: False)
     sentence = "Frames 1, 2, 4 are from before the last change of overrides."
-    watch = Watch(
-        submitter="ana", cache_file=tmp_path / "types", software="test", find=lambda: Node(node.url)
-    )
+    watch = Watch(submitter="ana", cache_file=tmp_path / "types", find=lambda: Node(node.url))
     assert [one.details for one in in_thread(watch.refresh).jobs[0].notices] == [sentence]
     printed = in_terminal(node.url, "jobs", job)
     assert sentence in printed

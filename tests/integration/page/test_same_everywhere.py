@@ -160,7 +160,7 @@ def node(
 def watch(node: NodeInAThread, tmp_path_factory: pytest.TempPathFactory) -> Watch:
     """The add-on's view of the farm."""
     cache = tmp_path_factory.mktemp("cache") / "types.json"
-    return Watch(submitter=ME, cache_file=cache, software="", find=lambda: Node(node.url))
+    return Watch(submitter=ME, cache_file=cache, find=lambda: Node(node.url))
 
 
 class Events:

@@ -28,9 +28,7 @@ def test_no_node_shows_a_job_as_done_before_its_results_have_arrived(page, tmp_p
         NodeInAThread(tmp_path / "ben", name="ben", join=(Farm(anna.url).address,), **usual) as ben,
     ):
         eventually(lambda: len(anna.farm.cluster.view().voters) == 2)
-        panel = Watch(
-            submitter="", cache_file=tmp_path / "t", software="", find=lambda: Node(anna.url)
-        )
+        panel = Watch(submitter="", cache_file=tmp_path / "t", find=lambda: Node(anna.url))
         with refusing(ben.farm.transfers):
             job = deliver_frame(anna, tmp_path / "renders", by=ben)
             panel._submitted.add(job)

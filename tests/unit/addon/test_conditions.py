@@ -9,6 +9,7 @@ from blender_addon.core.answers import read_job
 from blender_addon.core.errors import FarmError
 from blender_addon.core.remedies import remedy_for
 from blender_addon.core.submission import job_conditions
+from tests.unit.addon.listed_jobs import listed_job, notice
 
 NOON = datetime.fromisoformat("2030-06-01 12:00")
 
@@ -50,6 +51,6 @@ def test_a_deadline_in_the_past_is_refused() -> None:
 
 
 def test_a_job_that_is_held_up_offers_to_continue_anyway() -> None:
-    summary = {"state": "waiting", "waits_for": "It waits.", "is_held_up": True}
-    job = read_job({"id": "id", "status": "queued", "summary": summary})
+    view = {"notices": [notice("waiting", "It waits.")], "action": {"kind": "continue"}}
+    job = read_job(listed_job("id", "queued", view))
     assert (job.cause.text, remedy_for(job)) == ("It waits.", "continue")

@@ -21,8 +21,6 @@ pytestmark = pytest.mark.on_windows
 
 SELFTEST = """
 import pathlib, sys
-if {is_old} and "--with-node" in sys.argv:
-    sys.exit(2)
 pathlib.Path(sys.argv[-1]).write_text("Tested with " + " ".join(sys.argv[1:-1]))
 sys.exit(1)  # a test has failed
 """
@@ -66,17 +64,8 @@ def test_without_a_program_the_report_says_so_and_has_the_nodes_log(environ) -> 
 
 
 def test_a_failed_selftest_is_part_of_the_report(environ, tmp_path) -> None:
-    install(tmp_path, sys.executable, "-c", SELFTEST.format(is_old=False))
+    install(tmp_path, sys.executable, "-c", SELFTEST)
     assert report_text(environ).endswith("Tested with selftest --with-node --report\n")
-
-
-def test_an_older_program_tests_without_its_node_and_the_addon_adds_the_log(
-    environ, tmp_path
-) -> None:
-    install(tmp_path, sys.executable, "-c", SELFTEST.format(is_old=True))
-    text = report_text(environ)
-    assert "Tested with selftest --report" in text
-    assert "calls from" in text
 
 
 def test_a_program_that_cannot_be_started_is_named(environ, tmp_path) -> None:

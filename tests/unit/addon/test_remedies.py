@@ -17,30 +17,29 @@ from blender_addon.core.remedies import (
 )
 from blender_addon.core.watch import has_stopped
 from flamenco_p2p.common.jobs.new_job import NewJob
+from tests.unit.addon.listed_jobs import listed_job, notice
 
 FAILED = {
-    "state": "failed", "failure": "The scene has no camera.", "can_retry": True,
-    "needs_attention": True,
+    "state": "failed", "notices": [notice("failure", "The scene has no camera.")],
+    "action": {"kind": "retry"}, "needs_attention": True,
 }  # fmt: skip
-CAMERA = {"kind": "camera", "label": "Use the camera “Front”"}
+CAMERA = {"kind": "repair", "label": "Use the camera “Front”", "value": "camera"}
 
 
-def job(status: str = "failed", name: str = "shot", **summary: Any) -> Job:
-    raw = {"id": name, "name": name, "status": status, "summary": FAILED | summary}
-    return read_job(raw)
+def job(status: str = "failed", name: str = "shot", **view: Any) -> Job:
+    return read_job(listed_job(name, status, FAILED | view, name=name))
 
 
 def test_the_button_removes_the_cause_if_the_farm_can_and_else_tries_again() -> None:
-    assert (remedy_for(job(repair=CAMERA)), job(repair=CAMERA).action.value) == ("repair", "camera")
-    assert remedy_for(job(repair=None)) == "requeueing"
-    assert not remedy_for(job(can_retry=False))
-    view = {"status": "queued", "state": "waiting", "action": {"kind": "allow-cpu"}}
-    assert remedy_for(read_job({"id": "1", "view": view})) == "allow-cpu"
+    assert (remedy_for(job(action=CAMERA)), job(action=CAMERA).action.value) == ("repair", "camera")
+    assert remedy_for(job()) == "requeueing"
+    assert not remedy_for(job(action=None))
+    assert remedy_for(job("queued", action={"kind": "allow-cpu"})) == "allow-cpu"
 
 
 def test_a_job_that_was_submitted_again_needs_no_help() -> None:
-    before, other = job(comment="the first try"), job(name="other")
-    assert earlier_versions([job("active", failure=""), before, other]) == [before]
+    before, other = job(), job(name="other")
+    assert earlier_versions([job("active", notices=[]), before, other]) == [before]
     assert earlier_versions([other, before]) == []
 
 
@@ -58,13 +57,12 @@ def test_an_unfinished_job_is_superseded_by_one_that_saves_all_its_files() -> No
 
 
 def test_a_dismissed_failure_needs_no_help() -> None:
-    dismissed = job(needs_attention=False, repair=CAMERA)
+    dismissed = job(needs_attention=False, action=CAMERA)
     assert (remedy_for(dismissed), dismissed.notices) == ("", ())
 
 
 def test_a_job_that_no_machine_can_render_is_announced_once_with_its_reason() -> None:
-    raw = {"id": "1", "name": "Shot", "status": "queued", "summary": {"state": "waiting"}}
-    waiting = read_job(raw)
+    waiting = read_job(listed_job("1", "queued", {"state": "waiting"}, name="Shot"))
     stuck = replace(waiting, notices=(Notice("unrenderable", "failure", details="No card is on."),))
     assert has_stopped(stuck, waiting)
     assert has_stopped(stuck, None)  # from its beginning
@@ -92,7 +90,7 @@ def test_only_the_newest_job_of_a_scene_is_made_faster() -> None:
 
 def of_file(name: str, status: str = "completed", **summary: Any) -> Job:
     settings = {"blendfile": f"{{checkout}}/{name}.blend", "scene": "Scene"}
-    raw = {"id": name, "name": name, "status": status, "settings": settings, "summary": summary}
+    raw = listed_job(name, status, name=name, settings=settings, summary=summary)
     return read_job(raw | {"metadata": {"project": "film"}})
 
 

@@ -29,7 +29,7 @@ from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.client.errors import optional_request
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Refused
-from flamenco_p2p.common.jobs.plain_views import state_rank
+from flamenco_p2p.common.jobs.progress import state_rank
 from flamenco_p2p.common.text import is_or_has
 from flamenco_p2p.farm.ids import short_id
 from flamenco_p2p.farm.job_reports import Repair

@@ -21,7 +21,7 @@ from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.client.errors import FarmSaid, suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError
-from flamenco_p2p.common.jobs.plain_views import progress_text
+from flamenco_p2p.common.jobs.progress import progress_text
 from flamenco_p2p.common.text import job_title
 from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.farm.job_reports import JobState

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from flamenco_p2p.common.jobs.plain_views import states_text
+from flamenco_p2p.common.jobs.progress import states_text
 from flamenco_p2p.farm.ids import parse_id
 from flamenco_p2p.farm.job_reports import JobState
 from flamenco_p2p.farm.jobs import Job, JobSpec

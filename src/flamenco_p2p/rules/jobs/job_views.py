@@ -6,7 +6,7 @@ from typing import Any, Final
 from msgspec import Struct, json
 from msgspec.structs import replace
 
-from flamenco_p2p.common.jobs.plain_views import ALMOST_FULL, KINDS, progress_text
+from flamenco_p2p.common.jobs.progress import ALMOST_FULL, KINDS, progress_text
 from flamenco_p2p.common.jobs.scene_warnings import (
     GPU_DENOISING_KIND,
     GPU_DENOISING_OVERRIDE,

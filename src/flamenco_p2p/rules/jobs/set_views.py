@@ -6,7 +6,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from flamenco_p2p.common.jobs.plain_views import state_rank, states_text
+from flamenco_p2p.common.jobs.progress import state_rank, states_text
 from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.common.notices import jobs as codes
 from flamenco_p2p.common.text import count_noun, join_names

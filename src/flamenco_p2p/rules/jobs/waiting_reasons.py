@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec import structs
 
-from flamenco_p2p.common.jobs.plain_views import progress_text
+from flamenco_p2p.common.jobs.progress import progress_text
 from flamenco_p2p.common.notices import words
 from flamenco_p2p.common.text import count_noun, end_sentence, join_names
 from flamenco_p2p.farm.activity import Cause

@@ -1,6 +1,7 @@
 """Tests of what the panel shows that run inside Blender; see `inside`."""
 
 import re
+import sys
 import time
 from contextlib import contextmanager
 from dataclasses import replace
@@ -54,6 +55,41 @@ def viewed():
 def obstacle(action="trust", button="Trust This Network"):
     words = {"line": "Protected from strangers on Wi-Fi", "details": "Why.", "remedy": "How."}
     return SimpleNamespace(action=action, button=button, network_ids=("a router",), **words)
+
+
+@contextmanager
+def as_version(version):
+    """Let the add-on have another version than the node."""
+    updates = module("addon_update").addon_update
+    core = sys.modules[updates.__package__]
+    with (
+        patch.object(core.farm_client, "_USER_AGENT", f"flamenco-p2p add-on/{version}"),
+        patch.object(core.errors, "VERSION", version),
+        patch.object(updates, "VERSION", version),
+    ):
+        yield
+    module("session").session().watch.refresh()
+
+
+def test_an_older_add_on_shows_one_sentence_and_its_button():
+    saved_scene()
+    with as_version("0.0.9"):
+        shown = panel()
+        assert "newer than this add-on (0.0.9)." in shown.texts[-2]
+        assert shown.texts[-1] == "Update the Add-on"
+        assert bpy.ops.flamenco_p2p.update_addon.poll()
+        assert "Press “Update the Add-on”" in refused()
+    assert "Update the Add-on" not in panel().texts
+
+
+def test_a_newer_add_on_offers_to_update_the_node_or_to_go_back():
+    with as_version("99.0.0"):
+        shown = panel()
+        assert any("older than this add-on (99.0.0)." in text for text in shown.texts)
+        assert shown.texts[-2:] == ["Open the Farm's Page", "Use the Farm's Older Add-on"]
+        setup = replace(module("session").session().watch.view.setup, is_outdated=True)
+        with view_with(setup=setup):
+            assert panel().texts[-2:] == ["Update This Machine", "Use the Farm's Older Add-on"]
 
 
 def test_an_obstacle_has_one_line_and_a_button_that_reaches_the_node():

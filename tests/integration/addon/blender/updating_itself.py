@@ -53,7 +53,8 @@ def state():
 install()
 state()
 updates = module("core.addon_update")
-updates.update(module("ui.session").session().client)
+mismatch = module("ui.session").session().watch.view.mismatch
+updates.update(module("core.farm_client").FarmClient(mismatch.node))
 with (updates.FOLDER / "ui" / "__init__.py").open("a") as code:
     code.write("timer.running = None\n")  # it fails in the last step of `register`
 load()

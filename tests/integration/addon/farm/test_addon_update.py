@@ -1,17 +1,23 @@
-"""An older add-on offers the one of its node, and replaces itself by it."""
+"""An add-on of another version than its node says so, and replaces itself by the node's."""
 
 import errno
 import json
 import os
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
 
-from blender_addon.core import addon_update
+from blender_addon.core import addon_update, errors, farm_client
+from blender_addon.core.addon_update import VersionMismatch
 from blender_addon.core.errors import FarmError
 from blender_addon.core.farm_client import FarmClient
+from blender_addon.core.find_node import Node
+from blender_addon.core.watch import Watch
 from flamenco_p2p import __version__
+from flamenco_p2p.common.handshake import CallerKind, user_agent
 from flamenco_p2p.distribution import archives
 
 OLD = "0.0.9"
@@ -37,12 +43,42 @@ def installed(tmp_path: Path) -> Path:
     return folder
 
 
-@pytest.mark.parametrize(("own", "is_offered"), [(OLD, True), (__version__, False), ("99", False)])
-def test_only_a_newer_addon_is_offered(
-    client: FarmClient, monkeypatch: pytest.MonkeyPatch, own: str, is_offered: bool
+@pytest.mark.parametrize(("own", "is_node_newer"), [(OLD, True), ("99.0.0", False)])
+def test_a_node_of_another_version_is_shown_as_one_sentence(
+    client: FarmClient, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, own: str, is_node_newer
 ) -> None:
-    monkeypatch.setattr(addon_update, "VERSION", own)
-    assert (addon_update.find_newer_addon(client) is not None) == is_offered
+    watch = Watch(submitter="anna", cache_file=tmp_path / "types.json", search=tuple)
+    assert watch.refresh().mismatch is None
+    monkeypatch.setattr(farm_client, "_USER_AGENT", user_agent(own, CallerKind.ADDON))
+    for module in (addon_update, errors):
+        monkeypatch.setattr(module, "VERSION", own)
+    view = watch.refresh()
+    assert (view.node, view.mismatch) == (None, VersionMismatch(client.node, __version__))
+    assert view.mismatch.is_node_newer == is_node_newer
+    assert f"{'newer' if is_node_newer else 'older'} than this add-on ({own})." in view.problem
+    assert watch.refresh() is view  # so the panel is not drawn again
+    assert client.addon()["version"] == __version__
+
+
+def test_a_node_that_checks_no_versions_is_recognised(tmp_path: Path) -> None:
+    class OldNode(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(b'{"generation": "1", "nodes": [], "git": "flamenco-p2p-0.5.0"}')
+
+        def log_message(self, *_: object) -> None:
+            """Do not log requests."""
+
+    with HTTPServer(("127.0.0.1", 0), OldNode) as server, ThreadPoolExecutor(1) as thread:
+        thread.submit(server.serve_forever)
+        node = Node(f"http://127.0.0.1:{server.server_port}", "token")
+        watch = Watch(submitter="anna", cache_file=tmp_path / "types.json", find=lambda: node)
+        try:
+            assert watch.refresh().mismatch == VersionMismatch(node, "0.5.0")
+        finally:
+            server.shutdown()
+    assert "0.5.0, which is older than this add-on" in watch.view.problem
 
 
 def test_the_old_addon_stays_if_the_new_one_cannot_take_its_place(

@@ -44,7 +44,7 @@ def test_frames_of_a_farm_elsewhere_arrive_in_the_artists_folder(tmp_path: Path)
         frame.mkdir(parents=True)  # so this frame cannot be saved
         job = submit_scene(FarmClient(elsewhere), request, ProgressReporter(Submission()))
         watch = Watch(
-            submitter=submitter(), cache_file=tmp_path / "types.json", software="test",
+            submitter=submitter(), cache_file=tmp_path / "types.json",
             find=lambda: elsewhere, search=tuple,
         )  # fmt: skip
         eventually(lambda: "cannot be saved" in str(job_notes(watch.refresh().jobs[0])), LIMIT_S)

@@ -51,7 +51,7 @@ def leave_address(folder: Path, url: str) -> None:
 
 def view_of(folder: Path, other_machine: str = "") -> View:
     watch = Watch(
-        submitter="anna@studio", cache_file=folder / "types.json", software="test",
+        submitter="anna@studio", cache_file=folder / "types.json",
         find=lambda: own_node({"FLAMENCO_P2P_DATA_DIR": str(folder)}), search=tuple,
     )  # fmt: skip
     watch.fallback_address = other_machine

@@ -1,14 +1,11 @@
 """The add-on's view of the farm, with a real node."""
 
 import io
-import json
 import math
 import socket
 import time
 import uuid
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -25,13 +22,14 @@ from blender_addon.core.remedies import remedy_for
 from blender_addon.core.watch import Watch
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm, eventually
+from tests.unit.addon.listed_jobs import listed_job
 
 ME = "anna@studio"
 
 
 @pytest.fixture
 def watch(node: str, tmp_path: Path) -> Watch:
-    return Watch(submitter=ME, cache_file=tmp_path / "types.json", software="test")
+    return Watch(submitter=ME, cache_file=tmp_path / "types.json")
 
 
 def test_the_farm_is_found_without_configuration(watch: Watch, farm: Farm) -> None:
@@ -113,7 +111,7 @@ def test_an_offer_stays_while_somebody_looks_and_until_it_is_answered(
     def shown(state: str, offered: int, samples: int = 64) -> int:
         compared = [{"samples": samples}, {"samples": offered}] if offered else []
         deadline = {"state": state, "samples": samples, "compared": compared}
-        job = answers.read_job({"id": id_, "summary": {"deadline": deadline}})
+        job = answers.read_job(listed_job(id_, summary={"deadline": deadline}))
         monkeypatch.setattr(FarmClient, "job", lambda *_: job)
         return sum(one.samples for one in watch.refresh().jobs[0].deadline.compared[1:])
 
@@ -250,9 +248,7 @@ def test_a_failure_that_is_dismissed_elsewhere_leaves_the_panel(watch: Watch, fa
 
 def test_a_machine_in_use_is_named_if_it_would_render_for_the_artist(tmp_path: Path) -> None:
     def named_to(artist: str) -> str:
-        watch = Watch(
-            submitter=artist, cache_file=tmp_path / "types", software="", find=lambda: Node(own.url)
-        )
+        watch = Watch(submitter=artist, cache_file=tmp_path / "types", find=lambda: Node(own.url))
         return workers_text(watch.refresh().workers)
 
     with NodeInAThread(tmp_path / "node") as own, closing(Farm(own.url)) as farm:
@@ -310,33 +306,6 @@ def test_a_thread_keeps_the_view_fresh_until_closed(watch: Watch) -> None:
     watch.close()
 
 
-def test_an_incompatible_farm_is_reported_as_a_problem(tmp_path: Path) -> None:
-    class NewerNode(BaseHTTPRequestHandler):
-        """A node of a later version, whose workers have another form."""
-
-        def do_GET(self) -> None:
-            answer = {"generation": "1", "nodes": [], "workers": ["BOX-2"]}
-            self.send_response(200)
-            self.end_headers()
-            self.wfile.write(json.dumps(answer | {"data": [{"version": "9.0.0"}]}).encode())
-
-        def log_message(self, *_: object) -> None:
-            """Do not log requests."""
-
-    with HTTPServer(("127.0.0.1", 0), NewerNode) as server, ThreadPoolExecutor(1) as thread:
-        thread.submit(server.serve_forever)
-        node = Node(f"http://127.0.0.1:{server.server_port}", "token")
-        watch = Watch(
-            submitter=ME, cache_file=tmp_path / "types.json", software="test",
-            find=lambda: node, search=tuple,
-        )  # fmt: skip
-        try:
-            assert "does not match" in watch.refresh().problem
-            assert watch.view.newer_addon.version == "9.0.0"
-        finally:
-            server.shutdown()
-
-
 def test_a_node_that_has_started_is_not_called_missing_while_its_answers_wait(
     watch: Watch, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -354,7 +323,7 @@ def test_job_types_are_cached(watch: Watch, node: str, tmp_path: Path) -> None:
     known = watch.refresh().job_types
     assert load_job_types(tmp_path / "types.json") == known
     offline = Watch(
-        submitter=ME, cache_file=tmp_path / "types.json", software="test",
+        submitter=ME, cache_file=tmp_path / "types.json",
         find=lambda: Node("http://127.0.0.1:9", "token"), search=tuple,
     )  # fmt: skip
     view = offline.refresh()
@@ -370,7 +339,7 @@ def test_without_its_node_the_panel_claims_no_progress(
     farm.worker().gets()
     url = farm.url
     watch = Watch(
-        submitter=ME, cache_file=tmp_path / "types.json", software="test",
+        submitter=ME, cache_file=tmp_path / "types.json",
         find=lambda: Node(url, "token" * (url != farm.url)), search=tuple,
     )  # fmt: skip
     assert "Rendering" in status_bar_text(watch.refresh().jobs[0])

@@ -7,6 +7,7 @@ from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Code, JobState
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState, JobStatus, TaskStatus
 from flamenco_p2p.manager.work.task_window import WINDOW
+from tests.unit.addon.listed_jobs import listed_job
 from tests.unit.manager.small_farm import SmallFarm, Task
 from tests.unit.notices import TEST_FRAMES_READY
 
@@ -170,11 +171,9 @@ async def test_a_canceled_job_stays_canceled(farm: SmallFarm) -> None:
     assert (await farm.shown(job)).status is JobStatus.CANCELED
 
 
-def test_an_add_on_recognizes_such_jobs_by_their_state_and_those_of_old_nodes_by_text() -> None:
-    paused = {"id": "1", "status": "paused"}
-    assert read_job(paused | {"summary": {"state": JobState.APPROVAL}}).awaits_approval
-    assert read_job(paused | {"activity": TEST_FRAMES_READY}).awaits_approval
-    assert not read_job(paused).awaits_approval
+def test_an_add_on_recognizes_such_jobs_by_their_state() -> None:
+    assert read_job(listed_job("1", "paused", {"state": JobState.APPROVAL})).awaits_approval
+    assert not read_job(listed_job("1", "paused", {"state": JobState.PAUSED})).awaits_approval
 
 
 async def test_a_priority_that_was_set_during_the_test_stays(farm: SmallFarm) -> None:

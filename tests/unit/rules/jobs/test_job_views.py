@@ -5,7 +5,7 @@ import itertools
 import pytest
 from msgspec.structs import replace
 
-from flamenco_p2p.common.jobs.plain_views import KINDS
+from flamenco_p2p.common.jobs.progress import KINDS
 from flamenco_p2p.common.notices import Notice, errors, said
 from flamenco_p2p.common.notices import jobs as codes
 from flamenco_p2p.farm.activity import Cause
