@@ -45,9 +45,9 @@ WORKER_FILE = "worker/credentials.json"
 FORMAT_FILE = "format"
 LOCK_FILE = "lock"
 WRITE_FAILED_MARK = "write-failed"  # makes the next start check the databases
-FORMAT = 1
-"""The version of all files in the folder except the databases, which have their own. If the format
-of any file changes, increase this number and convert older folders in `_check_format`."""
+FORMAT = 2
+"""Programs with a lower number leave the folder alone. Raising it thus ends the way back from an
+update; changes of the databases need no higher number."""
 _PRIVATE_KEY_BYTES = 32  # of Ed25519
 
 _ETHERNET: Final = "[0-9a-f]{2}(:[0-9a-f]{2}){5}"
@@ -130,7 +130,7 @@ class DataFolder:
             raise
 
     def _check_format(self) -> None:
-        """Refuse a folder of a newer program. Version 0.1.0 wrote format 1 without this file."""
+        """Refuse a folder of a newer program, and keep older programs out of this one."""
         path = self.path / FORMAT_FILE
         text = path.read_text(encoding="utf-8", errors="replace").strip() if path.exists() else ""
         if text.isdecimal() and int(text) > FORMAT:

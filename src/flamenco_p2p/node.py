@@ -258,7 +258,6 @@ class _Node:
         )  # fmt: skip
         self.software = SoftwareService(context)
         await self.software.load(self.bus)
-        self.cluster.replica.may_raise_level = self.software.coordinator.may_raise_level
 
     async def open_submissions(self) -> None:
         folder, node = self.folder.path, format_id(self.id)

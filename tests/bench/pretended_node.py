@@ -4,15 +4,16 @@ import asyncio
 import random
 import time
 
+from flamenco_p2p import __version__
 from flamenco_p2p.cluster.network.connection import Connection, MembershipPolicy, TransportListener
 from flamenco_p2p.cluster.network.transport import Transport
 from flamenco_p2p.farm.ids import FarmId, NodeId
-from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft import messages as m
 from flamenco_p2p.raft.core import Core
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import NEVER_VOTES
+from flamenco_p2p.store.tables import FORMAT
 from flamenco_p2p.wire.cluster.peer_protocol import Greeting
 
 TICK_S = 0.25
@@ -25,8 +26,8 @@ class PretendedNode(TransportListener, MembershipPolicy):
         """`port`: of a node of the farm on this machine."""
         self.id = node
         self._greeting = Greeting(
-            node=self.id, name=name, version="bench", farm="Flamenco", farms=(farm,),
-            feature=FAIR_FAILURES, temporary=True,
+            node=self.id, name=name, version=__version__, farm="Flamenco", farms=(farm,),
+            format=FORMAT, temporary=True,
         )  # fmt: skip
         rng, state = random.Random(self.id), InitialState(may_found_farm=False)
         self._core = Core(node=self.id, initial_state=state, rng=rng, now=time.monotonic())

@@ -15,6 +15,7 @@ from flamenco_p2p.api.membership import require_other_manager
 from flamenco_p2p.api.request_context import FARM, Farm, caller_of, context_of
 from flamenco_p2p.common import errors
 from flamenco_p2p.common.errors import Conflict, Gone, NotAllowed, Unknown
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.config import parse_host
 from flamenco_p2p.farm.decisions import is_removed
 from flamenco_p2p.farm.ids import NodeId, format_id, parse_id
@@ -122,6 +123,11 @@ def is_found_nearby(farm: Farm) -> bool:
 
 async def lock_farm(request: web.Request, farm: Farm, body: wire.Locking) -> wire.LockedFarm:
     context = context_of(request)
+    if others := sorted(one.name for one in farm.cluster.other_versions()):
+        raise Conflict(
+            f"{join_names(others)} would stay open, because of another version.",
+            remedy="Update the farm first, under “Machines”.",
+        )
     address, caller = context.client_address, caller_of(request)
     if context.forwarded and not caller.checked:
         caller = wire.parse_caller(request.headers.get(wire.CALLER_HEADER, ""), via=b"")

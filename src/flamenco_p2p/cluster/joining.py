@@ -146,6 +146,11 @@ def _peer_at(membership: Membership, at: Address) -> Greeting | None:
 
 
 async def _await_one_farm(membership: Membership, other: Greeting) -> Meeting:
+    if other.node in membership.other_versions():
+        raise Conflict(
+            f"“{other.name}” is connected, but has another version, {other.version}.",
+            remedy="They become one farm after the update: see “Machines”.",
+        )
     if not await _wait_for(lambda: {membership.node, other.node} <= {*membership.nodes}, JOIN_S):
         raise Conflict(
             f"“{other.name}” is connected, but the two are not in one farm yet.",

@@ -2,21 +2,18 @@
 
 import asyncio
 import logging
+from collections.abc import Callable
 from contextlib import suppress
-from pathlib import Path
 from typing import Protocol
-
-from msgspec import json
 
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.common.errors import FarmError
-from flamenco_p2p.farm.decisions import AddTrustedNetwork, AdmitNode, CreateFarm, RaiseLevel
+from flamenco_p2p.farm.decisions import AcceptFarmMerge, AddTrustedNetwork, AdmitNode, CreateFarm
 from flamenco_p2p.farm.ids import FarmId
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import node_id_of
-from flamenco_p2p.system.disk import read_json, write_quickly
 
 log = logging.getLogger(__name__)
 
@@ -24,14 +21,13 @@ INHERITED_DELAY_VOTER_S, INHERITED_DELAY_LEARNER_S = 60.0, 300.0
 
 MAINTENANCE_INTERVAL_S = 2.0
 ONLINE_S = 5.0
-# Members that are away for longer no longer keep the farm's tables from being upgraded.
-IGNORE_ABSENT_AFTER_S = 7 * 86_400.0
-LEVEL_WAIT_FILE = "level-wait.json"
 
 
 class ManagerRole(Protocol):
-    async def start_managing(self, inherited_wait_s: float) -> None:
-        """Manage the farm; assign no tasks of existing jobs for `inherited_wait_s`."""
+    async def start_managing(
+        self, inherited_wait_s: float, waits_longer: Callable[[], bool]
+    ) -> None:
+        """Manage the farm; assign no tasks of existing jobs for a while."""
 
     def release_inherited_jobs(self) -> None:
         """Assign tasks of existing jobs now, since no other part of a split farm works on them."""
@@ -45,8 +41,8 @@ class ManagerRole(Protocol):
 class LeaderDuties:
     """Runs the manager while this node is the leader, and does the leader's housekeeping.
 
-    That is to give a new farm its id, register members, upgrade the tables to a newer level
-    (version), and tell the log's compaction which entries members still need.
+    That is to give a new farm its id, register members, and tell the log's compaction which entries
+    members still need.
     """
 
     def __init__(self, membership: Membership, cluster_status: ClusterStatus) -> None:
@@ -55,6 +51,8 @@ class LeaderDuties:
         self._status_changed = asyncio.Event()
         self._founding = asyncio.Lock()
         self.maintenance_due = asyncio.Event()
+        # While this is true, another part of the farm evidently still renders the existing jobs.
+        self.holds_inherited_jobs: Callable[[], bool] = lambda: False
 
     def notify_status(self) -> None:
         self.maintenance_due.set()
@@ -83,7 +81,9 @@ class LeaderDuties:
             await self._found_farm()
         if not self._replica.status.accepts_proposals:
             return
-        await manager_role.start_managing(_inherited_jobs_delay_s(status))
+        await manager_role.start_managing(
+            _inherited_jobs_delay_s(status), self.holds_inherited_jobs
+        )
         self._cluster_status.is_manager = True
         self._cluster_status.notify_changed()
         log.info("this node manages the farm now")
@@ -96,7 +96,7 @@ class LeaderDuties:
                 try:
                     await self._found_farm()
                     await self._register_members()
-                    await self._raise_level()
+                    await self._adopt_farm_of_other_version()
                 except FarmError as error:
                     log.info("%s", error)
                 needed = [m.match_index for m in self._replica.members() if m.silence_s < ONLINE_S]
@@ -127,47 +127,17 @@ class LeaderDuties:
                 admission = AdmitNode(node=node, name=one.name, public_key=one.public_key)
                 await self._replica.propose(admission)
 
-    async def _raise_level(self) -> None:
-        """Raise the farm's tables to the newest level (version) that all members support.
+    async def _adopt_farm_of_other_version(self) -> None:
+        """Let an unused farm count as a part of one that it would join, but for its version.
 
-        Members that are away count, too: an older program could not take part after its return.
-        """
-        known, now_s = self._membership.farm_level, clock.steady_s()
-        voters = {node_id_of(voter) for voter in self._replica.status.voters}
-        levels = {self._membership.node: self._membership.level} | {
-            node: greeting.feature
-            for node, greeting in self._membership.greetings.items()
-            # Nodes that are too old for the present tables take no part anyway.
-            if greeting.feature >= known
-            and now_s - self._membership.last_seen_s.get(node, now_s) < IGNORE_ABSENT_AFTER_S
-        }
-        level = min(levels.values())
-        if level <= known or not voters <= levels.keys() or await self._awaits_unmet_members():
-            return
-        if await self._replica.may_raise_level():
-            await self._replica.propose(RaiseLevel(level=level))
-            log.info("the farm is at level %d now", level)
-
-    async def _awaits_unmet_members(self) -> bool:
-        """Return whether upgrading the tables must wait for members not met since this node began.
-
-        The wait lasts a week, also across restarts.
+        Otherwise the first job or update here would make the two strangers to each other.
         """
         membership = self._membership
-        members = membership.nodes.keys() & membership.address_book.nodes()
-        if members <= membership.greetings.keys():
-            return False
-        path = membership.folder / LEVEL_WAIT_FILE
-        since_ms = await asyncio.to_thread(_waiting_since_ms, path, membership.level)
-        return clock.now_ms() - since_ms < IGNORE_ABSENT_AFTER_S * 1000
-
-
-def _waiting_since_ms(path: Path, level: int) -> int:
-    if since_ms := (read_json(path, dict[int, int]) or {}).get(level):
-        return since_ms
-    with suppress(OSError):  # If the time cannot be saved, the wait only begins later.
-        write_quickly(path, json.encode({level: clock.now_ms()}), private=True)
-    return clock.now_ms()
+        for node in membership.other_versions():
+            other = membership.greetings[node]
+            is_used = other.farms and not (other.virgin or other.guest)
+            if is_used and membership.greeting().virgin and other.farms[0] not in membership.farms:
+                await self._replica.propose(AcceptFarmMerge(farm=other.farms[0], name=other.farm))
 
 
 def _inherited_jobs_delay_s(status: e.RaftStatus) -> float:

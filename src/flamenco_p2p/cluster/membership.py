@@ -24,12 +24,11 @@ from flamenco_p2p.config import ALL_INTERFACES, DEFAULT_FARM_NAME, Config
 from flamenco_p2p.data_folder import Identity
 from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.decisions import is_removed
-from flamenco_p2p.farm.events import FarmIdAdded, LevelRaised, NodeChanged, TrustedNetworkAdded
+from flamenco_p2p.farm.events import FarmIdAdded, NodeChanged, TrustedNetworkAdded
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
-from flamenco_p2p.farm.levels import FAIR_FAILURES
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.rules.cluster import members
-from flamenco_p2p.store.tables import newest_level
+from flamenco_p2p.store.tables import FORMAT
 from flamenco_p2p.system import power
 from flamenco_p2p.system.disk import read_ids, write_ids
 from flamenco_p2p.wire.cluster.announcements import DiscoveredNode
@@ -46,9 +45,6 @@ TEMPORARY_KEPT_S = 10.0
 # A machine that a person has named may connect for this long, as the person may take a while to
 # accept the other farm.
 NAMED_HOST_S = 600.0
-
-# Version 0.1.0 wrote this file before it deleted its data, to find its farm again.
-FARMS_TO_REJOIN = "returns-to"
 
 
 class ForeignNode(Struct, frozen=True):
@@ -87,13 +83,11 @@ class Membership(NetworkPolicy):
         self.lock.connector.policy = self
         self.cards: tuple[NetworkCard, ...] = ()  # This machine's network cards, for Wake-on-LAN.
         self._addresses: tuple[str, ...] = ()
-        self._left = self._to_rejoin = frozenset[bytes]()
+        self._left = frozenset[bytes]()
         self._requested_farm = ""  # The name of the farm that a person told this node to join.
         self._manager_key = b""
         self._warned_of: set[NodeId] = set()
-        self.level = 0  # The newest version of the tables that this program supports.
-        # The next four attributes mirror the farm's tables.
-        self.farm_level = 0
+        # The next three attributes mirror the farm's tables.
         self.farms: dict[FarmId, str] = {}  # The oldest farm comes first, as ids contain the time.
         self.nodes: dict[NodeId, tuple[str, bytes]] = {}  # The values are name and public key.
         self.removed: set[NodeId] = set()
@@ -120,10 +114,7 @@ class Membership(NetworkPolicy):
         self.networks.follow_farm(trusted_networks)
         self.removed = {node for node, _, key in nodes if is_removed(key)}
         self.address_book.forget_absent(self.nodes.keys(), self.removed)
-        self.farm_level = await self.replica.reads.level()
-        self.level = await asyncio.to_thread(newest_level)
         self._left = await asyncio.to_thread(read_ids, self.folder / LEFT_FARMS_FILE)
-        self._to_rejoin = await asyncio.to_thread(read_ids, self.folder / FARMS_TO_REJOIN)
         self._report_farm_identity()
         self.transport.retry_rejected()  # Nodes that were rejected may belong to this farm now.
 
@@ -152,14 +143,19 @@ class Membership(NetworkPolicy):
         return self._left.difference(self.farms)
 
     def _farms(self) -> tuple[FarmId, ...]:
-        """Return the ids of this node's farm, even if its data is lost or has not arrived yet."""
-        absent = ((self._to_rejoin - self._left) | self._invited_by).difference(self.farms)
+        """Return the ids of this node's farm, even if its data has not arrived yet."""
+        absent = self._invited_by.difference(self.farms)
         return (*self.farms, *map(FarmId, sorted(absent)))
 
     def on_access_changed(self) -> None:
         """Count this node as a part of a locked farm as soon as that farm has admitted it."""
         self._invited_by = self.lock.joining
         self._report_farm_identity()
+
+    def other_versions(self) -> dict[NodeId, Greeting]:
+        """Return the connected nodes that share no log with this one."""
+        peers = self.transport.peers.best_connections()
+        return {peer.node: peer.peer_greeting for peer in peers if not peer.is_same_version}
 
     def is_member(self, node: NodeId) -> bool:
         return node in self.nodes
@@ -173,9 +169,7 @@ class Membership(NetworkPolicy):
             and self._is_trusted(address)
         )
 
-    def on_event(
-        self, event: FarmIdAdded | NodeChanged | TrustedNetworkAdded | LevelRaised
-    ) -> None:
+    def on_event(self, event: FarmIdAdded | NodeChanged | TrustedNetworkAdded) -> None:
         match event:
             case FarmIdAdded(farm=farm, name=name):
                 self.farms = dict(sorted({**self.farms, farm: name}.items()))
@@ -195,8 +189,6 @@ class Membership(NetworkPolicy):
                 self.networks.update()
             case TrustedNetworkAdded(fingerprint=network_id):
                 self.networks.follow_farm({*self.networks.of_farm, network_id})
-            case LevelRaised(level=level):
-                self.farm_level = level
 
     def _report_farm_identity(self) -> None:
         farms = tuple(sorted(self._farms()))
@@ -222,7 +214,7 @@ class Membership(NetworkPolicy):
             virgin=self.replica.unused and not self.founds_farm,
             guest=self.replica.status.role is e.MemberRole.NON_MEMBER,
             port=self.port(),
-            feature=self.level,
+            format=FORMAT,
             public_key=self.identity.public_key,
             cards=self.cards[:MAX_CARDS],
             copied_from=self.identity.copied_from,
@@ -230,7 +222,6 @@ class Membership(NetworkPolicy):
             locks=tuple(self.lock.locks),
             manager_key=self._manager_key,
             addresses=self._addresses,
-            calls_back=True,
             can_travel=self.networks.hosting.can_travel,
         )
 
@@ -284,13 +275,6 @@ class Membership(NetworkPolicy):
         if node == self.node:
             return self.config.temporary
         return node in self.greetings and self.greetings[node].temporary
-
-    def can_merge_into(self, node: NodeId) -> bool:
-        """Return whether a node's program is new enough for this node to merge its data into it."""
-        theirs = self.greetings.get(node)
-        if self.config.temporary and theirs is not None and theirs.feature < FAIR_FAILURES:
-            return False  # An older leader would make this temporary node a voter.
-        return theirs is None or theirs.feature >= self.farm_level or self.replica.unused
 
     def _is_trusted(self, address: str) -> bool:
         """Return whether new nodes may join from this IP address."""
@@ -362,8 +346,9 @@ class Membership(NetworkPolicy):
         """Record a peer's later greeting, which has the details that strangers are not told."""
         if (first := self.greetings.get(greeting.node)) is not None:
             self.greetings[greeting.node] = structs.replace(
-                first, name=greeting.name, manager_key=greeting.manager_key
-            )
+                first, name=greeting.name, manager_key=greeting.manager_key,
+                farms=greeting.farms, virgin=greeting.virgin,
+            )  # fmt: skip
         if not greeting.temporary and (peer := self.transport.peer(greeting.node)) is not None:
             # The peer may have come back from a new address before its old connection has ended.
             self._record_address(peer)

@@ -31,7 +31,6 @@ from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.types import node_id_of
-from flamenco_p2p.store.database import is_invalid_row
 from flamenco_p2p.store.reads.farm import FarmReads, ReaderLock
 from flamenco_p2p.store.snapshots import FARM_DB, DamagedDatabase
 from flamenco_p2p.system.background import background
@@ -112,14 +111,10 @@ class ClusterService:
         await self.membership.address_book.load()
         has_left = await asyncio.to_thread((self._folder / recovery.LEFT_FARM_MARK).exists)
         await asyncio.to_thread(self.lock.read_file, has_left=has_left)
-        try:
-            opened = await self.replica.open()
-        except errors.ProgramTooOld as error:
-            self.replica.start(error, self.transport, self)
-        else:
-            await self._snapshot_schedule.load(opened.snapshot)
-            self._started_empty = opened.hard_state is None
-            self.replica.start(self._initial_state(opened), self.transport, self)
+        opened = await self.replica.open()
+        await self._snapshot_schedule.load(opened.snapshot)
+        self._started_empty = opened.hard_state is None
+        self.replica.start(self._initial_state(opened), self.transport, self)
         await asyncio.to_thread(self.data_loss.load)
         self.replica.bus.subscribe(self.membership.on_event)
         if not self._config.temporary:  # Its rows differ, as it gets no secrets.
@@ -128,6 +123,8 @@ class ClusterService:
         await self.membership.load()
         await self.lock.load()
         await self.membership.networks.load()
+        if self.replica.way_back.is_open:
+            self._upkeep.report_health()  # Before the first tick, the core must know not to lead.
 
     async def close(self) -> None:
         await self.reads.close()
@@ -215,7 +212,7 @@ class ClusterService:
         )  # fmt: skip
 
     def on_raft(self, node: NodeId, data: bytes) -> None:
-        self.replica.receive(node, data, may_join=self.membership.can_merge_into(node))
+        self.replica.receive(node, data)
 
     def on_ephemeral_state(self, node: NodeId, data: bytes) -> None:
         if self.replica.status.leader == node:
@@ -226,7 +223,8 @@ class ClusterService:
         self.membership.on_peer(peer, up=up)
         self._follow_introductions()
         self._upkeep.report_health()
-        self.replica.step(e.ConnectionChanged(peer.node, connected=up))
+        if peer.is_same_version:
+            self.replica.step(e.ConnectionChanged(peer.node, connected=up))
         if up:
             self.leader_duties.maintenance_due.set()
             self.on_reconnected()
@@ -313,8 +311,6 @@ class ClusterService:
 
         Return the error that the failed readers should raise; with None, they raise their own.
         """
-        if self.replica.too_old is not None and is_invalid_row(error):
-            return None  # This old program may just not understand newer rows.
         log.critical("this node's tables cannot be read", exc_info=error)
         if not await asyncio.to_thread(recovery.mark_untrusted, self._folder, error):
             return errors.InternalError(

@@ -5,23 +5,26 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from http import HTTPStatus
 
+from msgspec import structs
+
 from flamenco_p2p import __version__, clock, routes
 from flamenco_p2p.client import connection as client
 from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.network.addresses import url_of
 from flamenco_p2p.cluster.network.connection import Connection
 from flamenco_p2p.cluster.network.trusted_networks import TrustedNetworks
+from flamenco_p2p.cluster.persistence.way_back import WayBack
 from flamenco_p2p.common.errors import FarmError, TemporarilyUnavailable
+from flamenco_p2p.common.text import join_names
 from flamenco_p2p.farm import cluster
 from flamenco_p2p.farm.cluster import ClusterView, Contact, Manager, NodeView
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
-from flamenco_p2p.farm.levels import SETS
 from flamenco_p2p.farm.power import NO_PLAN, PowerPlan
 from flamenco_p2p.raft.effects import Member, MemberRole
 from flamenco_p2p.raft.types import node_id_of
 from flamenco_p2p.rules.cluster.members import wrong_clocks
 from flamenco_p2p.rules.cluster.network_interfaces import private_network_of
-from flamenco_p2p.wire.cluster.peer_protocol import Address, Greeting
+from flamenco_p2p.wire.cluster.peer_protocol import Address
 
 MAX_LEADER_SILENCE_S = 0.3
 OFFLINE_AFTER_S = 1.5
@@ -36,7 +39,6 @@ STANDBYS = 3
 START_WAIT_S = 5.0
 RECOVERY_WAIT_S = 10.0
 DISK_FULL = "its disk is full, so it cannot keep a copy of the farm's data; free some space"
-TOO_OLD = "its version is too old for the farm's data; update it"
 # A starting node waits this long for its log to be confirmed, and then answers from its older
 # tables. With a copied data folder it may wait in vain, as the original node may be the leader.
 COPIED_FOLDER_WAIT_S = 15.0
@@ -61,6 +63,10 @@ class ClusterStatus:
     @property
     def networks(self) -> TrustedNetworks:
         return self._membership.networks
+
+    @property
+    def way_back(self) -> WayBack:
+        return self.replica.way_back
 
     def is_admitted_in_vpn(self, address: str, key: bytes) -> bool:
         """Return whether a caller is in a VPN that is trusted, or has a member's key there."""
@@ -236,7 +242,7 @@ class ClusterStatus:
         replica, status = self.replica, self.replica.status
         config = self._membership.config
         manager = self.manager()
-        has_data = status.leader or replica.too_old is not None or replica.applied_index > 0
+        has_data = status.leader or replica.applied_index > 0
         nodes = self.nodes()
         sentences = self._membership.transport.dialler.refusals()
         refusals = tuple(filter(None, (self.why_locked_out(), *sentences)))
@@ -288,10 +294,6 @@ class ClusterStatus:
         """Return all nodes; this is much cheaper than `view`."""
         return tuple(self._nodes())
 
-    @property
-    def farm_level(self) -> int:
-        return self._membership.farm_level
-
     def has_lost_member(self, *, within_s: float) -> bool:
         """Return whether a member has disconnected within this time, and is not back."""
         membership, since_s = self._membership, clock.steady_s() - within_s
@@ -305,6 +307,15 @@ class ClusterStatus:
 
     def other_nodes(self) -> list[NodeView]:
         return [node for node in self._nodes() if node.id != self._node]
+
+    def other_versions(self) -> list[NodeView]:
+        """Return the connected nodes of other versions. Everywhere else, they count as off."""
+        connected = self._membership.other_versions()
+        return [
+            structs.replace(node, online=True, contact=Contact.RESPONDS)
+            for node in self._nodes()
+            if node.id in connected
+        ]
 
     def _nodes(self) -> Iterator[NodeView]:
         membership = self._membership
@@ -323,8 +334,6 @@ class ClusterStatus:
             own = node == self._node
             greeting = membership.greeting() if own else membership.greetings.get(node)
             peer = membership.transport.peer(node)
-            # A node that was rolled back to an older version would show an outdated power plan.
-            has_plan = greeting is None or greeting.feature >= SETS
             yield NodeView(
                 id=node, name=self._name_of(node), url=self.url_of(node),
                 role=self._role_of(node, online=online, standby=node in standbys),
@@ -336,14 +345,15 @@ class ClusterStatus:
                 clock_ahead_s=None if peer is None else peer.clock_ahead_s,
                 temporary=membership.is_temporary(node), relayed=bool(peer and peer.relay_url),
                 public_url=self._public_url_of(node),
-                calls_back=greeting is not None and greeting.calls_back,
                 public_key=b"" if greeting is None else greeting.public_key,
                 contact=self._contact(node, peer),
-                power=self.power_plan(node) if has_plan else NO_PLAN,
+                power=self.power_plan(node),
             )  # fmt: skip
 
     def _contact(self, node: NodeId, peer: Connection | None) -> Contact:
         now_s, membership = clock.steady_s(), self._membership
+        if peer is not None and not peer.is_same_version:
+            return Contact.ENDED
         if node == self._node or (peer is not None and now_s - peer.heard_s < SILENT_AFTER_S):
             return Contact.RESPONDS
         if self._is_locked_out():
@@ -363,28 +373,11 @@ class ClusterStatus:
         is_refused = bool(self.why_locked_out()) and membership.lock.connector.locked
         return is_refused and not membership.transport.connected()
 
-    def _is_too_old(self, node: NodeId) -> bool:
-        """Return whether a node is connected, but cannot read the farm's data."""
-        if node == self._node:
-            return self.replica.too_old is not None
-        peer = self._membership.transport.peer(node)
-        return peer is not None and peer.peer_greeting.feature < self._membership.farm_level
-
-    def older_members(self) -> dict[str, str]:
-        """Return the names and versions of the nodes that may delay an upgrade of the tables."""
-        membership = self._membership
-        return {
-            one.name: one.version
-            for one in self.other_nodes()
-            if (greeting := membership.greetings.get(one.id)) is None
-            or membership.farm_level <= greeting.feature < membership.level
-        }
-
     def _node_state(self, node: NodeId, member: Member | None) -> tuple[int, bool, str]:
         """Return a node's applied index, whether it is online, and if not, why."""
         peer = self._membership.transport.peer(node)
-        if self._is_too_old(node):
-            return 0, True, TOO_OLD
+        if peer is not None and not peer.is_same_version:
+            return 0, False, f"it runs another version, {peer.peer_greeting.version}"
         if node == self._node:
             return self.replica.applied_index, True, DISK_FULL if self.replica.disk_full else ""
         if peer is not None and peer.disk_full:
@@ -414,8 +407,6 @@ class ClusterStatus:
         status = self.replica.status
         if status.leader == node:
             return "leader"
-        if self._is_too_old(node):
-            return "guest"
         if node in {node_id_of(voter) for voter in status.voters}:
             return "voter"
         greeting = self._membership.greetings.get(node)
@@ -453,9 +444,7 @@ class ClusterStatus:
         peers = sorted(membership.transport.peers.best_connections(), key=lambda one: one.node)
         cannot_vote = membership.is_outside or bool(self.why_locked_out())
         is_cut_off = membership.lock.connector.locked and cannot_vote and not peers
-        if (why := self.replica.too_old) is not None:
-            yield f"{why} Until then this node only passes requests on to the farm's manager."
-        elif self.replica.disk_full:
+        if self.replica.disk_full:
             yield _disk_full_note(self._membership.config.name)
         elif status.role is MemberRole.NON_MEMBER:
             end = "leaves" if self._membership.is_temporary(self._node) else "starts a new one"
@@ -463,6 +452,8 @@ class ClusterStatus:
         elif self.manager() is None and is_cut_off:
             if not self.why_locked_out():
                 yield "This machine cannot reach the farm. It keeps trying; check its connection."
+        elif self.manager() is None and self.way_back.is_open:
+            yield "This machine tries a new version, and waits for another machine that has it."
         elif self.manager() is None and not status.has_left:
             yield "The machines are electing a new manager; accepted changes are safe."
         if status.sealed:
@@ -470,7 +461,7 @@ class ClusterStatus:
         yield from (_disk_full_note(peer.name) for peer in peers if peer.disk_full)
         known = {peer.name: peer.clock_ahead_s for peer in peers if peer.clock_ahead_s is not None}
         yield from wrong_clocks({self._membership.config.name: 0.0, **known})
-        yield from self._version_notes([peer.peer_greeting for peer in peers])
+        yield from self._version_notes()
 
     def _absences(self, nodes: Sequence[NodeView]) -> Iterator[str]:
         """Yield the notes about absent machines. These are no faults: a laptop may be closed."""
@@ -481,24 +472,19 @@ class ClusterStatus:
                 "Changes that are only there will appear after the return. If both parts change "
                 "the same value, the later change counts."
             )
-        copies = sum(
-            one.responds and not (one.temporary or self._is_too_old(one.id)) for one in nodes
-        )
+        copies = sum(one.responds and not one.temporary for one in nodes)
         expected = len(membership.nodes) - sum(one.power.is_down for one in nodes)
         if len(status.voters) == 1 and copies <= 1 and expected > 1:
             yield "Until another machine is back, new jobs and changes are saved on only one."
 
-    def _version_notes(self, peers: Sequence[Greeting]) -> Iterator[str]:
+    def _version_notes(self) -> Iterator[str]:
         membership = self._membership
-        for peer in peers:
-            if peer.feature >= membership.level:
-                continue
-            effect = "keeps this farm from using new features"
-            if peer.feature < membership.farm_level:
-                effect = "keeps no copy of the farm's data"
+        others = sorted(membership.other_versions().values(), key=lambda one: one.name)
+        if names := [f"“{one.name}” ({one.version})" for one in others]:
             yield (
-                f"“{peer.name}” runs an older program, flamenco-p2p {peer.version}, and {effect}; "
-                "update it."
+                f"This machine has version {__version__}, and works apart from {join_names(names)} "
+                "until all have the same version. Update the farm under “Machines”, or with "
+                "`flamenco-p2p update`; nothing is lost."
             )
         now_s = clock.steady_s()
         for other in membership.incompatible_nodes.values():

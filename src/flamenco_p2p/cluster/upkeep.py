@@ -57,6 +57,8 @@ class Upkeep:
                 for _ in range(ROUNDS_PER_REFRESH):
                     self.report_health()
                     self.choose_connections()
+                    if membership.other_versions():  # Only greetings tell them of this farm.
+                        self._transport.greet_again()
                     await clock.aligned_sleep(HEALTH_INTERVAL_S)
 
     def _look_at_machine(self) -> tuple[tuple[NetworkCard, ...], MachineTraits]:
@@ -67,7 +69,7 @@ class Upkeep:
 
     def report_health(self) -> None:
         membership, replica, machine = self._membership, self._replica, self._machine
-        never_votes = membership.never_votes(membership.node)
+        never_votes = membership.never_votes(membership.node) or replica.way_back.is_open
         others = {*map(node_id_of, replica.status.voters)} - {membership.node}
         others_are_gone = bool(others) and all(map(membership.refuses_connections, others))
         peers, outside = self._transport.peers.best_connections(), self._transport.relay.outside
@@ -121,7 +123,7 @@ class Departure:
 
     async def leave(self, within_s: float) -> None:
         """Hand over this node's roles, so that the others do not wait for it."""
-        if not self._membership.transport.connected() or self._replica.too_old is not None:
+        if not self._membership.transport.connected():
             return
         self._replica.step(e.LeaveRequested())
         with suppress(TimeoutError):

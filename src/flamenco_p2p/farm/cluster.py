@@ -26,7 +26,7 @@ class Contact(StrEnum):
     RESPONDS = "responds"
     UNKNOWN = "unknown"  # it has not tried, or only for a moment
     SILENT = "silent"
-    ENDED = "ended"  # its machine refuses connections
+    ENDED = "ended"  # its machine refuses connections, or runs another version
     LOCKED_OUT = "locked out"  # the locked farm answers, but does not admit this node
 
 
@@ -36,8 +36,8 @@ class NodeView(Struct, frozen=True, kw_only=True):
     `copied_from`: the node of whose data folder it has a copy. `clock_ahead_s`: how far its clock
     is ahead of this node's; None if unknown. `temporary`: it is only listed while it is connected.
     `relayed`: `url` is a port of this machine that only this node can use; people get `public_url`.
-    `calls_back`: its version works with nodes that it cannot dial. `online`: there is a
-    connection, which outlasts a short silence; `contact` tells of that sooner.
+    `online`: there is a connection with a node of this version. The connection outlasts a short
+    silence; `contact` tells of that sooner.
     """
 
     id: NodeId
@@ -55,7 +55,6 @@ class NodeView(Struct, frozen=True, kw_only=True):
     temporary: bool = False
     relayed: bool = False
     public_url: str = ""
-    calls_back: bool = False
     public_key: bytes = b""
     contact: Contact = Contact.RESPONDS
     power: PowerPlan = NO_PLAN

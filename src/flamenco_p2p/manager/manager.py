@@ -188,12 +188,14 @@ class Management:
         self.manager.ready_tasks.held_back = held_back
         self.bus.close()  # Subscribers have missed events, so they must start over.
 
-    async def start_managing(self, inherited_wait_s: float = 0) -> None:
+    async def start_managing(
+        self, inherited_wait_s: float = 0, waits_longer: Callable[[], bool] = lambda: False
+    ) -> None:
         """Start managing. All earlier decisions must have been applied on this node.
 
         Running tasks stay with their workers, and their timeouts restart. No task of the existing
-        jobs is given out for `inherited_wait_s` seconds, since unreachable nodes may still work on
-        them.
+        jobs is given out for `inherited_wait_s` seconds, and then while `waits_longer`, since
+        another part of the farm may still work on them.
         """
         for duty in self.duties:
             duty.start_managing()
@@ -203,8 +205,16 @@ class Management:
         self.release_inherited_jobs()
         if inherited_wait_s:
             self.manager.ready_tasks.held_back = frozenset(self.live_state.jobs)
-            loop = asyncio.get_running_loop()
-            self._inherited = loop.call_later(inherited_wait_s, self.release_inherited_jobs)
+            self._release_later(inherited_wait_s, waits_longer)
+
+    def _release_later(self, wait_s: float, waits_longer: Callable[[], bool]) -> None:
+        def release() -> None:
+            if waits_longer():
+                self._release_later(1.0, waits_longer)
+            else:
+                self.release_inherited_jobs()
+
+        self._inherited = asyncio.get_running_loop().call_later(wait_s, release)
 
     def release_inherited_jobs(self) -> None:
         """Give out tasks of the former manager's jobs again, as no unreachable node has any."""

@@ -166,7 +166,5 @@ class Follower:
         if s.now - self._last_follow_request >= FOLLOW_REQUEST_S:
             self._last_follow_request = s.now
             self._reported = leader, s.health.weight, s.health.zone
-            request = FollowRequest(
-                s.log.last_index, s.health.weight, s.health.zone, s.leaving, knows_calm=True
-            )
+            request = FollowRequest(s.log.last_index, s.health.weight, s.health.zone, s.leaving)
             s.send(leader, request)

@@ -35,7 +35,6 @@ class FollowerProgress(Struct):
     zone: str = ""
     slow_disk: bool = False
     leaving: bool = False
-    knows_calm: bool = False
     unanswered_since: float = float("inf")
     disconnected_since: float = float("inf")
     in_flight: deque[tuple[int, int]] = field(default_factory=deque)

@@ -139,8 +139,8 @@ class KnownGenerations:
 def _preferred_to(other: Beacon, own: Beacon) -> Beacon:
     """Return a beacon that makes the other generation merge into the own one, whatever their order.
 
-    It shows the own one as a child with a majority, which every version follows. The true lineage
-    comes with `JoinAccepted`.
+    It shows the own one as a child with a majority. The true lineage comes
+    with `JoinAccepted`.
     """
     child = structs.replace(own.lineage[-1], has_majority=True)
     return structs.replace(own, lineage=(*other.lineage, child), unused=False)

@@ -149,13 +149,12 @@ class LogReplication:
     def _is_quiet(self) -> bool:
         """Return whether the voters and standbys have everything and answered the last heartbeat.
 
-        Rare heartbeats need punctual nodes that expect them.
+        Rare heartbeats need punctual nodes.
         """
         s = self._state
         peers = [self.followers[mid] for mid in self._live_followers if mid in self.followers]
         return not (s.health.slow_event_loop or s.health.slow_disk or s.leaving) and all(
-            peer.knows_calm
-            and not (peer.slow_disk or peer.leaving)
+            not (peer.slow_disk or peer.leaving)
             and peer.match_index == s.log.last_index
             and peer.heartbeat_round == self.heartbeat_round
             for peer in peers
@@ -285,7 +284,6 @@ class LogReplication:
             peer = self.followers[mid] = FollowerProgress(mid, next_index, reachable_since=s.now)
         peer.record_contact(s.now)
         peer.weight, peer.zone, peer.leaving = request.weight, request.zone, request.leaving
-        peer.knows_calm = request.knows_calm
         self.seen_nodes.add(node_id_of(mid))
         self.replicate_to(peer, heartbeat=True)
 

@@ -79,16 +79,12 @@ class TimeoutNow(Message, frozen=True, array_like=True, tag=6):
 
 
 class FollowRequest(Message, frozen=True, array_like=True, tag=7):
-    """From a member to its leader: send me entries. `weight`: how good a voter it is, 0 to 3.
-
-    `knows_calm`: it expects rare heartbeats after a calm one; version 0.1.0 does not.
-    """
+    """From a member to its leader: send me entries. `weight`: how good a voter it is, 0 to 3."""
 
     last: int
     weight: int
     zone: str
     leaving: bool
-    knows_calm: bool = False
 
 
 class LeaveRequest(Message, frozen=True, array_like=True, tag=8):

@@ -5,7 +5,7 @@ import re
 import sqlite3
 from base64 import b64encode
 from collections.abc import Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from functools import cache
 from pathlib import Path
 from types import MappingProxyType
@@ -85,6 +85,18 @@ def local_formats() -> str:
     versions = {kind: len(queries(kind, "migration")) for kind in LOCAL_KINDS}
     versions["farm"] = FIRST_LEVEL
     return " ".join(f"{kind}:{version}" for kind, version in sorted(versions.items()))
+
+
+def newest_version(kind: str) -> int:
+    """Return the version to which this program migrates a database of one of the `LOCAL_KINDS`."""
+    return len(queries(kind, "migration"))
+
+
+def stored_version(path: Path) -> int:
+    """Return the version in the header of a closed database, which stays untouched; 0 if none."""
+    with suppress(FileNotFoundError), path.open("rb") as file:
+        return int.from_bytes(file.read(64)[60:])
+    return 0
 
 
 def migrate(db: sqlite3.Connection, script: str, version: int) -> None:

@@ -32,16 +32,17 @@ def unused_name(path: Path) -> str:
     return f"{path.name}.{number}"
 
 
-def move_to_quarantine(path: Path, name: str = "") -> Path | None:
+def move_to_quarantine(path: Path, name: str = "", data_dir: Path | None = None) -> Path | None:
     """Move a database, with its side files, to the quarantine; return its new path.
 
     Nobody may have the database open. After an interruption, call this again with the same `name`.
     The side files are moved first, because SQLite would otherwise take them for those of the next
-    database at this path.
+    database at this path. `data_dir` has the quarantine; by default it is the database's folder.
     """
     if not path.exists():
         return None
-    target = path.parent / QUARANTINE_FOLDER / (name or unused_name(path))
+    data_dir = data_dir or path.parent
+    target = data_dir / QUARANTINE_FOLDER / (name or unused_name(data_dir / path.name))
     target.parent.mkdir(mode=PRIVATE_FOLDER_MODE, exist_ok=True)
     for side in sqlite_side_files(path):
         rename_durably(side, target.with_name(target.name + side.name[len(path.name) :]))

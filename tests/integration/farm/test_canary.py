@@ -8,11 +8,12 @@ import pytest
 from flamenco_p2p import routes
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
+from flamenco_p2p.cluster.network.admission import HandshakeFailed, PeerAdmission
 from flamenco_p2p.farm.software import STOPPED, Build, UpdateOrder
 from flamenco_p2p.features.software import updater, updates
 from flamenco_p2p.features.software.updates import Canary, UpdateState
 from flamenco_p2p.store.tables import newest_level
-from flamenco_p2p.wire.cluster import peer_protocol
+from flamenco_p2p.wire.cluster.peer_protocol import CloseCode, Greeting
 from tests.integration.farm.api import requests
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.nodes import node
@@ -91,7 +92,11 @@ async def test_a_version_fails_that_cannot_talk_to_a_machine_that_returns(
 ) -> None:
     await asyncio.to_thread(begin_canary, tmp_path / "desk", monkeypatch, trial_s=600)
     monkeypatch.setattr(updater, "CUT_OFF_LIMIT_S", 0.2)
-    monkeypatch.setattr(peer_protocol, "is_compatible", lambda *_: False)
+
+    def refuse(_: object, own: Greeting, peer: Greeting, remote: str) -> None:
+        raise HandshakeFailed(CloseCode.PROTOCOL_ERROR, "broken on purpose", peer)
+
+    monkeypatch.setattr(PeerAdmission, "_check_peer", refuse)
     async with node(tmp_path, "desk") as desk:
         await eventually(lambda: has_joined(tmp_path / "desk"))
         # Each has a new port, so only the one that is told of it can call the other.

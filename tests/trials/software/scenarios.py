@@ -40,7 +40,7 @@ print(index, module["state_hash"](db).hex())
 FAULTS = {
     "did not start": "raise RuntimeError('broken on purpose')",
     "not back in the farm": (
-        "import flamenco_p2p.wire.cluster.peer_protocol as a; a.is_compatible = lambda *_: False"
+        "import flamenco_p2p.wire.cluster.peer_protocol as a; a.decode_greeting = lambda _: None"
     ),
     "crashed after 1 minute": (
         "import os, threading; timer = threading.Timer(60, os.abort); timer.daemon = True; "

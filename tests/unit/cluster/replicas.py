@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 from flamenco_p2p.cluster.persistence.recovery import RAFT_DB, SNAPSHOT_FOLDER, RecoveredState
+from flamenco_p2p.cluster.persistence.version_change import VERSION_FILE, own_version
 from flamenco_p2p.cluster.replication.consistency_check import ConsistencyCheck
 from flamenco_p2p.cluster.replication.replica import Replica
 from flamenco_p2p.cluster.snapshots import SnapshotSchedule, SnapshotStore
@@ -232,6 +233,7 @@ def create_databases_if_empty(folder: Path) -> None:
     if not any(folder.iterdir()):
         create_log(folder / RAFT_DB)
         create_farm_tables(folder / FARM_DB)
+        (folder / VERSION_FILE).write_text(own_version())
 
 
 @asynccontextmanager

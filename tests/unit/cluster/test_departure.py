@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from flamenco_p2p.cluster import upkeep as departure_module
-from flamenco_p2p.cluster.membership import FARMS_TO_REJOIN, Membership
+from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
 from flamenco_p2p.cluster.upkeep import Departure
 from flamenco_p2p.common.errors import FarmError, NodeRestarting, TemporarilyUnavailable
@@ -161,17 +161,3 @@ async def test_the_node_rejoins_after_sleep(
         network.cut.add(a.id)
         with pytest.raises(TemporarilyUnavailable):
             await leaving_member.departure.leave_farm(leaving_member.say_goodbye)
-
-
-async def test_a_node_that_lost_its_data_still_belongs_to_its_farm(
-    tmp_path: Path, folder: Path
-) -> None:
-    (folder / FARMS_TO_REJOIN).write_text(f"{FARM.hex()}\n")
-    async with alone(tmp_path / "a") as member:
-        membership = LeavingMember(member, folder).membership
-        await membership.load()
-        assert membership.greeting().farms == (FARM,)
-        membership.farms = {FARM: "Paper"}
-        await asyncio.to_thread(membership.record_farm_left)
-        await membership.load()
-        assert membership.greeting().farms == ()

@@ -38,14 +38,6 @@ def test_heartbeats_are_frequent_after_a_change(led: SmallCluster) -> None:
     calm(led)
 
 
-def test_a_follower_of_version_0_1_0_gets_frequent_heartbeats(led: SmallCluster) -> None:
-    calm(led)
-    led.receive("anna", "bert", m.FollowRequest(3, 2, "", leaving=False), term=2)
-    led.wait(CALM_HEARTBEAT_S)
-    assert heartbeats_in_2_s(led) >= 2 / HEARTBEAT_S - 1
-    assert heartbeats_in_2_s(led, "carl") >= 2 / HEARTBEAT_S - 1
-
-
 def test_heartbeats_are_frequent_while_a_voter_is_silent(led: SmallCluster) -> None:
     calm(led)
     led.crash("carl")

@@ -111,7 +111,7 @@ class AddressBook:
         self._record(node, name, _Contact(*address, now_ms, now_ms))
 
     def record_cards(self, node: NodeId, cards: tuple[NetworkCard, ...]) -> None:
-        """Record the network cards of a known node. Older versions report no cards."""
+        """Record the network cards of a known node."""
         entry = self._entries.get(node)
         if entry is not None and cards and cards != entry.cards:
             entry.cards = cards

@@ -134,11 +134,8 @@ class PeerAdmission:
             if (own.age_ms, own.boot) < (peer.age_ms, peer.boot):
                 self.listener.on_duplicate_id(self.own)
             raise HandshakeFailed(CloseCode.DUPLICATE_NODE, "Two nodes have the same id.", peer)
-        if not protocol.is_compatible(own, peer):
-            newer, older = ("this", "that") if own.oldest > peer.protocol else ("that", "this")
-            why = (
-                f"The program of {newer} node is too new for {older} node's; update the older one."
-            )
+        if peer.protocol != own.protocol:
+            why = "The two programs cannot work together; update the older one."
             raise HandshakeFailed(CloseCode.INCOMPATIBLE_VERSION, why, peer)
         if (rejection := self.membership.rejection_reason(peer, remote)) is not None:
             raise HandshakeFailed(CloseCode.OTHER_FARM, rejection, peer)

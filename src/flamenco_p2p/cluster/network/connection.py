@@ -53,6 +53,7 @@ class Connection:
 
     def __post_init__(self) -> None:
         self.node, self.name = self.peer_greeting.node, self.peer_greeting.name
+        self.is_same_version = True  # If not, the two nodes only see each other.
         # All IP addresses of the peer, from its latest greeting.
         self.told_hosts = self.peer_greeting.addresses
         self.own_host = ""

@@ -39,7 +39,7 @@ class Reachability:
 
     async def watch(self, connection: Connection) -> None:
         """Ping a peer that has dialled this node, and any peer after an unanswered request."""
-        if connection.relay_url or not connection.peer_greeting.calls_back:
+        if connection.relay_url:
             return
         while True:
             if connection.can_dial is not None:

@@ -147,16 +147,12 @@ class Relay:
         if node in self._peers and (known := self._relay_of.get(node)) in direct:
             return direct[known]
         offering = [one for one in direct.values() if node in one.neighbours]
-        # Up to version 0.3.0, nodes do not say to whom they can relay, so any of them is tried.
-        if not offering and self.is_outside:
-            offering = [one for one in direct.values() if not one.peer_greeting.calls_back]
         return secrets.choice(offering) if offering else None
 
     def _direct(self, node: NodeId) -> Connection | None:
-        """Return a connection with `node` that passes through no member and supports call backs."""
+        """Return a connection with `node` that passes through no member, and is safe enough."""
         for one in reversed(self._peers.connections_to(node)):
-            calls_back = bool(one.key) if self._connector.locked else one.peer_greeting.calls_back
-            if calls_back and not one.relayed:
+            if (one.key or not self._connector.locked) and not one.relayed:
                 return one
         return None
 
@@ -180,7 +176,7 @@ class Relay:
             await _without_errors(partial(self._pass_to, neighbour, end))
 
     async def _pass_to(self, neighbour: Connection, end: _End) -> None:
-        if neighbour.can_dial and neighbour.peer_greeting.calls_back:
+        if neighbour.can_dial:
             await self._pass_through(neighbour, neighbour.node, end)
         else:
             await self._call(neighbour.node, end)

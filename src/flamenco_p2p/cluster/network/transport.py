@@ -352,6 +352,8 @@ class Transport:
             connection.close(CloseCode.GOING_AWAY)
             await connection.close_socket()
             return
+        own_greeting = self.admission.greeting()
+        connection.is_same_version = protocol.is_same_version(own_greeting, peer_greeting)
         try:
             self.peers.add(connection)
             self._check_key(connection)  # The peer may have been removed during the handshake.
@@ -398,11 +400,11 @@ class Transport:
     def _on_frame(self, connection: Connection, data: bytes) -> None:
         node = connection.node
         match data[0] if data else -1:
-            case FrameKind.RAFT:
+            case FrameKind.RAFT if connection.is_same_version:
                 self.listener.on_raft(node, data[1:])
-            case FrameKind.EPHEMERAL:
+            case FrameKind.EPHEMERAL if connection.is_same_version:
                 self.listener.on_ephemeral_state(node, data[1:])
-            case FrameKind.STATE_HASH:
+            case FrameKind.STATE_HASH if connection.is_same_version:
                 if (hashed := protocol.decode_state_hash(data[1:])) is not None:
                     self.listener.on_state_hash(node, hashed)
             case FrameKind.HEARTBEAT:
@@ -416,7 +418,7 @@ class Transport:
             case FrameKind.GREETING:
                 self._on_greeting(connection, protocol.decode_greeting(data))
             case _:
-                pass  # Unknown kinds of messages come from a newer version.
+                pass  # For consensus, another version is a split of the network.
         self.peers.close_surplus(connection)
 
     def _on_greeting(self, connection: Connection, greeting: Greeting | None) -> None:

@@ -31,6 +31,7 @@ from flamenco_p2p.raft.types import EntryKind, HardState, MemberId, node_id_of
 from flamenco_p2p.store import database, snapshots
 from flamenco_p2p.store.farm_state import FarmState
 from flamenco_p2p.store.log_recovery import recover_entries
+from flamenco_p2p.store.migrations import upgrade_entry
 from flamenco_p2p.store.quarantine import DAYS_KEPT, QUARANTINE_FOLDER, move_to_quarantine
 from flamenco_p2p.store.raft_log import DamagedLog, LoadedLog, RaftLog
 from flamenco_p2p.store.snapshots import FARM_DB, INCOMING, DamagedDatabase, Snapshot
@@ -44,7 +45,6 @@ SNAPSHOT_FOLDER = "snapshots"
 REPLAY_BATCH_BYTES = 4 * 1024 * 1024
 REBUILT_MARK = "built-anew-for"
 LEFT_FARM_MARK = "left-the-farm"
-INCONSISTENT_MARK = "differs-from-the-farm"  # Only version 0.1.0 wrote this file.
 
 NOTICE_FILE: Final = "data-was-lost.txt"
 POLL_S = 2.0
@@ -82,13 +82,12 @@ def open_databases(folder: Path, member_id: MemberId) -> RecoveredState:
     `sqlite3.Error` or `OSError` if the disk fails, and `ProgramTooOld` for files of a newer
     program.
     """
-    for mark in (LEFT_FARM_MARK, INCONSISTENT_MARK):
-        if (folder / mark).exists():
-            for name in (RAFT_DB, FARM_DB):
-                move_to_quarantine(folder / name)
-            with suppress(OSError):
-                delete_paths(Contents(files_in(folder / SNAPSHOT_FOLDER, SNAPSHOT_FOLDER), []))
-            (folder / mark).unlink()
+    if (folder / LEFT_FARM_MARK).exists():
+        for name in (RAFT_DB, FARM_DB):
+            move_to_quarantine(folder / name)
+        with suppress(OSError):
+            delete_paths(Contents(files_in(folder / SNAPSHOT_FOLDER, SNAPSHOT_FOLDER), []))
+        (folder / LEFT_FARM_MARK).unlink()
     distrust_reason = _read_mark(folder / WRITE_FAILED_MARK)
     quarantined_before = _quarantined(folder)
     emptied = all(_is_empty(folder / name) for name in (RAFT_DB, FARM_DB))
@@ -117,7 +116,7 @@ def open_databases(folder: Path, member_id: MemberId) -> RecoveredState:
 
 def _newest_decision_ms(opened: RecoveredState) -> int:
     stamps = [opened.last_hlc]
-    for entry in opened.entries:
+    for entry in map(upgrade_entry, opened.entries):
         if entry.kind in (EntryKind.WORK, EntryKind.SETUP):
             stamps += [envelope.hlc for envelope in decode_batch(entry.payload)[1]]
     return max(stamps) >> 16

@@ -26,6 +26,8 @@ from msgspec import Struct, field
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.persistence import recovery
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
+from flamenco_p2p.cluster.persistence.version_change import open_as_this_version
+from flamenco_p2p.cluster.persistence.way_back import WayBack
 from flamenco_p2p.common import errors
 from flamenco_p2p.farm.events import Event
 from flamenco_p2p.raft import effects as e
@@ -93,13 +95,14 @@ class DatabaseWriter:
         )
         self._is_open = False
         self.reserve = DiskReserve(self.folder)
+        self.way_back = WayBack(self.folder)
 
     def open(self, member_id: MemberId) -> recovery.RecoveredState:
-        """Open both databases and make them agree; see `open_databases`. Blocks."""
+        """Open both databases and make them agree; see `open_as_this_version`. Blocks."""
         self._node = node_id_of(member_id)
         try:
             with self.reader_lock.writing():
-                opened = recovery.open_databases(self.folder, member_id)
+                opened = open_as_this_version(self.folder, member_id, self.way_back)
         except (sqlite3.Error, OSError) as error:
             if is_disk_full(error):
                 if self.reserve.release():

@@ -18,7 +18,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.cluster.persistence import writer
 from flamenco_p2p.cluster.persistence.recovery import RecoveredState
 from flamenco_p2p.cluster.replication import pending
-from flamenco_p2p.common.errors import FarmError, InternalError, NotManager, ProgramTooOld
+from flamenco_p2p.common.errors import FarmError, InternalError, NotManager
 from flamenco_p2p.event_bus import EventBus
 from flamenco_p2p.farm.decisions import AnyDecision, Applied, Envelope, MergeRows
 from flamenco_p2p.farm.ids import NodeId, RequestId
@@ -51,9 +51,8 @@ SnapshotFetcher = Callable[[NodeId, GenerationId, int], Awaitable[tuple[Snapshot
 class Replica:
     """This node's copy of the farm's data, which the consensus core keeps up to date.
 
-    `too_old` is set if this program is too old for the farm. The node then takes no part in
-    consensus, but knows who leads; its data stays as it is. The same holds while its disk is full:
-    for the other nodes, it is off until it can save what it gets.
+    While its disk is full, the node takes no part in consensus, but knows who leads. For the other
+    nodes, it is off until it can save what it gets.
     """
 
     folder: Path
@@ -69,7 +68,7 @@ class Replica:
         self._writer = writer.DatabaseWriter(
             self.folder, self.reader_lock, self._on_writer_thread, self.reads.close_connections
         )
-        self.compaction = self._writer.compaction
+        self.compaction, self.way_back = self._writer.compaction, self._writer.way_back
         self._clock = clock.HybridClock()
         # This returns a timestamp that is later than those of all applied changes.
         self.stamp = self._clock.stamp
@@ -87,13 +86,11 @@ class Replica:
         self._core: Core
         self._messages: pending.PendingMessages
         self._listener: ReplicaListener
-        self.may_raise_level: Callable[[], Awaitable[bool]] = _always
         self.disk_full = False
         # When consensus started here, and how old the newest change was at that time.
         self._began_s = self._offline_s = 0.0
         self._rebuilding: asyncio.Future[bool] | None = None
         self._broken: FarmError | None = None
-        self.too_old: ProgramTooOld | None = None
         self.status: e.RaftStatus
 
     async def open(self) -> RecoveredState:
@@ -108,27 +105,15 @@ class Replica:
         return opened
 
     def start(
-        self,
-        state: InitialState | ProgramTooOld,
-        sender: pending.RaftMessageSender,
-        listener: ReplicaListener,
+        self, state: InitialState, sender: pending.RaftMessageSender, listener: ReplicaListener
     ) -> None:
-        """Begin to take part in the farm. Call `run` next.
-
-        If `state` is the error that `open` has raised, this node only observes who leads.
-        """
+        """Begin to take part in the farm. Call `run` next."""
         self._messages = pending.PendingMessages(sender, self.is_temporary)
         self._listener = listener
-        if isinstance(state, ProgramTooOld):
-            self._observe(state)
-        else:
-            self._start_core(state)
-            self._writer.start()
-
-    def _start_core(self, initial_state: InitialState) -> None:
         now_s = self._began_s = clock.steady_s()
-        self._core = Core(node=self.node, initial_state=initial_state, rng=self._rng, now=now_s)
+        self._core = Core(node=self.node, initial_state=state, rng=self._rng, now=now_s)
         self.status = self._core.status
+        self._writer.start()
 
     async def run(self) -> None:
         try:
@@ -169,8 +154,6 @@ class Replica:
 
         Return None if this node cannot prove in time that it still leads.
         """
-        if self.too_old is not None:
-            return None
         ticket = next(self._tickets)
         answer = self._reads_by_ticket[ticket] = self._loop.create_future()
         try:
@@ -183,7 +166,7 @@ class Replica:
             del self._reads_by_ticket[ticket]
 
     async def wait_applied(self, index: int, timeout_s: float) -> bool:
-        if self._is_observer:
+        if self.disk_full:
             is_applied = self.applied_index >= index
         else:
             is_applied = await self.tables.wait(index, timeout_s)
@@ -210,13 +193,13 @@ class Replica:
     @property
     def unused(self) -> bool:
         """Whether nobody has used this farm yet, so that it may join any other farm."""
-        return self._core.unused and self.too_old is None
+        return self._core.unused
 
     @property
     def applies_log(self) -> bool:
         """Whether the farm's changes reach this node's tables, sooner or later."""
         is_member = self.status.role is not e.MemberRole.NON_MEMBER
-        return is_member and self.has_own_generation and not self._is_observer
+        return is_member and self.has_own_generation and not self.disk_full
 
     @property
     def lag(self) -> int:
@@ -224,7 +207,7 @@ class Replica:
         return max(0, self._core.known_commit_index - self.applied_index)
 
     def leader_silence_s(self) -> float:
-        source = self._leader_observer if self._is_observer else self._core
+        source = self._leader_observer if self.disk_full else self._core
         return source.leader_silence_s(clock.steady_s())
 
     def data_age_s(self) -> float:
@@ -233,10 +216,6 @@ class Replica:
         if silent_s < clock.steady_s() - self._began_s:
             return silent_s
         return silent_s + self._offline_s  # No leader was heard since this node's start.
-
-    @property
-    def _is_observer(self) -> bool:
-        return self.too_old is not None or self.disk_full
 
     def members(self) -> tuple[e.Member, ...]:
         """Return the members as this leader knows them; empty if it does not lead."""
@@ -252,7 +231,7 @@ class Replica:
         `received` is a snapshot of another node to begin with; its last entry must have been
         applied here, too. Callers that find the damage meanwhile wait for the same rebuild.
         """
-        if self._broken is not None or self.too_old is not None:
+        if self._broken is not None:
             return False
         if received is not None or self._rebuilding is None or self._rebuilding.done():
             request = writer.RebuildTables(damage, received)
@@ -261,21 +240,14 @@ class Replica:
         done, _ = await asyncio.wait({self._rebuilding}, timeout=REBUILD_TIMEOUT_S)
         return bool(done) and self._rebuilding.result()
 
-    def receive(self, node: NodeId, data: bytes, *, may_join: bool = True) -> None:
-        """Handle a consensus message.
-
-        `may_join` is False if the sender's program is too old for this node's data. The beacons by
-        which the sender announces that it leads are then ignored. Otherwise this node would end its
-        own log to join the sender, and be stuck until the sender is updated.
-        """
+    def receive(self, node: NodeId, data: bytes) -> None:
+        """Handle a consensus message."""
         envelope = m.decode(data)
         if envelope is None or envelope.sender[: len(node)] != node:
             return
-        is_beacon = isinstance(envelope.body, m.Beacon)
-        if not self._is_observer:
-            if may_join or not is_beacon:
-                self.step(e.Received(envelope))
-        elif is_beacon:
+        if not self.disk_full:
+            self.step(e.Received(envelope))
+        elif isinstance(envelope.body, m.Beacon):
             self._leader_observer.on_beacon(node_id_of(envelope.sender), clock.steady_s())
             observed = replace(
                 self.status, role=e.MemberRole.NON_MEMBER, leader=self._leader_observer.leader,
@@ -290,7 +262,7 @@ class Replica:
             self.step(e.Tick(clock.now_ms()))
 
     def step(self, event: e.Event) -> None:
-        if self._broken is not None or self.too_old is not None:
+        if self._broken is not None:
             return
         for effect in self._core.step(event, clock.steady_s()):
             self._execute(effect)
@@ -333,8 +305,6 @@ class Replica:
     async def _fetch_snapshot(self, wanted: e.FetchSnapshot) -> None:
         try:
             metadata, path = await self.fetch(wanted.source, wanted.generation_id, wanted.min_index)
-        except ProgramTooOld as error:
-            self._become_observer(error)
         except (FarmError, OSError) as error:
             log.warning("could not fetch a snapshot: %s", error)
             self.step(e.SnapshotFetchFailed())
@@ -413,35 +383,12 @@ class Replica:
         self._proposals.schedule_sending()
 
     def _fail(self, error: FarmError) -> None:
-        if isinstance(error, ProgramTooOld):
-            self._become_observer(error)
-        elif self._broken is None:
+        if self._broken is None:
             log.critical("%s", error)
             self._broken = error
             self.ticker.stop()
             self._proposals.fail_all(lambda: error)
             self._listener.fail(error)
-
-    def _become_observer(self, error: ProgramTooOld) -> None:
-        """Stop taking part in consensus; tell the leader first, so nobody waits for this node."""
-        self.step(e.LeaveRequested())
-        self.step(e.Tick(clock.now_ms()))
-        if self.too_old is None and self._broken is None:
-            self._observe(error)
-            self._proposals.fail_all()
-            self._on_status(self.status)
-
-    def _observe(self, error: ProgramTooOld) -> None:
-        log.critical(
-            "%s Until then this node only passes requests on to the farm's manager.", error
-        )
-        self.too_old = error
-        self.ticker.stop()
-        self._start_core(InitialState(may_found_farm=False))
-
-
-async def _always() -> bool:
-    return True
 
 
 class ReplicaListener(Protocol):

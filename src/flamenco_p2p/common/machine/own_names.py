@@ -54,7 +54,7 @@ _START_SCRIPTS: Final = _Row(
 DATA_FOLDER: Final = Names(
     _Row(
         "",
-        r"(address|format|program|reserve|token|node\.json(\.old)?|peers\.json|flamenco-p2p\.toml"
+        r"(address|format|data-version|program|reserve|token|node\.json(\.old)?|peers\.json|flamenco-p2p\.toml"
         r"|shared-folders\.json|addons-to-copy\.json|data-was-lost\.txt|write-failed"
         r"|start-options\.json|temporary|admitted\.json|provider-call"
         r"|level-wait\.json|(?:first|former)-networks\.json|first-meetings\.json|removed-by"

@@ -7,16 +7,14 @@ import asyncio
 import logging
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 import aiohttp
 from yarl import URL
 
-from flamenco_p2p import clock, routes
+from flamenco_p2p import clock
 from flamenco_p2p.client.connection import new_session
-from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.common.errors import FarmError, Refused
 from flamenco_p2p.common.units import parse_duration
@@ -99,22 +97,7 @@ class TemporaryNode:
             return Refused(
                 "This temporary node could not join a farm.", remedy=why, is_for_other_machine=True
             )
-        if all(node.calls_back for node in self.cluster.nodes() if node.online):
-            return None
-        try:
-            async with FarmClient(manager.url) as farm:
-                check = partial(farm.call, routes.CHECK_REACHABILITY, query={"port": self.port})
-                if (reach := await check()).reached or (await check()).reached:
-                    return None
-        except FarmError as error:  # the manager may just change
-            log.info("it is unknown whether the farm can reach this node: %s", error)
-            return None
-        return Refused(
-            f"The farm cannot connect to this machine at {reach.address}, port {self.port} "
-            f"({reach.why}), so it could not fetch any frames.",
-            remedy="Open this port to the farm's machines. A container needs the host's network, "
-            "or the same port on the host.",
-        )
+        return None
 
     async def _watch_provider(self) -> None:
         await wait_for_warning(self.config.warning_url)

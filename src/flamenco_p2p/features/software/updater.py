@@ -29,6 +29,7 @@ from flamenco_p2p.features.software import rules, updates
 from flamenco_p2p.features.software.context import SoftwareContext
 from flamenco_p2p.features.software.offers import FolderCopies
 from flamenco_p2p.rules.settings.farm_settings import UPDATE_TO
+from flamenco_p2p.store.tables import FORMAT
 from flamenco_p2p.system.background import background
 from flamenco_p2p.system.disk import unused_path
 
@@ -72,18 +73,18 @@ class Updater:
         if canary and updates.is_running(canary.order.build):
             self._canary = canary
             self.step = UpdateStep.CANARY if canary.has_joined else UpdateStep.STARTING
-            # The level does not rise during the canary period.
-            level = self._context.cluster.farm_level
-            self._way_back = updates.WayBack(build=state.current, level=level)
+            self._way_back = updates.WayBack(build=state.current, level=FORMAT)
         elif state.current and updates.is_running(state.current):
             self._way_back = state.way_back
+        if self._canary is None:
+            await self._context.cluster.way_back.close()
         if self._way_back is not None:
             self.former_version = await asyncio.to_thread(updates.former_version, self._way_back)
 
     @property
     def can_go_back(self) -> bool:
         way_back = self._way_back
-        return way_back is not None and way_back.level >= self._context.cluster.farm_level
+        return way_back is not None and way_back.level >= FORMAT
 
     async def go_back(self) -> None:
         """Start the former version after the present task, or after a crash. Raises `Conflict`."""

@@ -76,11 +76,10 @@ class PresenceWatch(ManagerPart):
         }  # fmt: skip
         self._show({id_: absence for id_, absence in found.items() if absence is not None})
 
-    def receive(self, absent: Mapping[WorkerId, Absence] | None) -> None:
-        """Adopt the manager's list of absent workers; None if its version sends no such list."""
-        self._is_told = absent is not None
-        if absent is not None:
-            self._show(absent)
+    def receive(self, absent: Mapping[WorkerId, Absence]) -> None:
+        """Adopt the manager's list of absent workers."""
+        self._is_told = True
+        self._show(absent)
 
     def on_event(self, event: events.WorkerChanged) -> None:
         """Count a worker as present as soon as it signs on."""

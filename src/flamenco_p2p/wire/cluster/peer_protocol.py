@@ -1,7 +1,9 @@
 """The protocol between two nodes beside Raft's messages: greeting, heartbeat, gossip, state hashes.
 
-A frame is one binary WebSocket message: a byte for its kind, then its content. A node ignores kinds
-of frames and fields of records that it does not know. Invalid content is decoded as None.
+A frame is one binary WebSocket message: a byte for its kind, then its content. Invalid content is
+decoded as None. Nodes of all versions exchange these frames, but for RAFT, EPHEMERAL and
+STATE_HASH. So a node ignores the kinds and fields that it does not know, and a record only
+gains fields.
 """
 
 from enum import IntEnum
@@ -22,7 +24,8 @@ ADDRESSEE_HEADER: Final = "X-Flamenco-Addressee"
 SHA256_HEADER: Final = "X-Snapshot-Sha256"
 INDEX_HEADER: Final = "X-Snapshot-Index"
 
-PROTOCOL: Final = 1
+PROTOCOL: Final = 2
+"""It never changes, as nodes with different numbers cannot even update each other."""
 MAX_GREETING_BYTES: Final = 64 * 1024
 MAX_FRAME_BYTES: Final = 1024 * 1024 + 1024
 MAX_GOSSIP: Final = 64
@@ -34,8 +37,6 @@ _Farm = Annotated[FarmId, Meta(min_length=16, max_length=16)]
 _Name = Annotated[str, Meta(max_length=256)]
 
 _encoder = msgspec.msgpack.Encoder()
-
-VERSION = 1  # of `EphemeralBatch`
 
 
 class FrameKind(IntEnum):
@@ -81,8 +82,7 @@ class KnownNode(Struct, frozen=True, array_like=True):
 class Greeting(Struct, frozen=True, kw_only=True):
     """The first frame in either direction.
 
-    `protocol` and `oldest`: the newest and the oldest version of this protocol that the node knows.
-    `feature`: the newest level of the farm's tables and log that it knows. `boot` and `age_ms`: a
+    `format`: that of the farm's tables and log in this node's version. `boot` and `age_ms`: a
     random id of this run of the program, and how long it has run. `farms`: ids of the farm and of
     all farms that it absorbed; none for a node that never belonged to a farm. `virgin`: the farm
     was never used. `guest`: the node keeps no copy of the farm's data. `port`: the port of its API.
@@ -90,7 +90,6 @@ class Greeting(Struct, frozen=True, kw_only=True):
     `temporary`: it never votes, and is forgotten when it has left. `locks`: those in force.
     `manager_key`: in a locked farm, for members that were off when the manager was admitted.
     `addresses`: its IP addresses, also those in VPNs, where nobody can hear it announce itself.
-    `calls_back`: it answers pings, calls back and relays, in an open farm, too.
     `can_travel`: its machine may be in a hotel, so its presence confirms no network.
     """
 
@@ -103,8 +102,7 @@ class Greeting(Struct, frozen=True, kw_only=True):
     guest: bool = False
     port: _Port = 0
     protocol: int = PROTOCOL
-    oldest: int = PROTOCOL
-    feature: int = 0
+    format: int = 0
     boot: Annotated[bytes, Meta(max_length=64)] = b""
     age_ms: Annotated[int, Meta(ge=0)] = 0
     gossip: Annotated[tuple[KnownNode, ...], Meta(max_length=MAX_GOSSIP)] = ()
@@ -116,7 +114,6 @@ class Greeting(Struct, frozen=True, kw_only=True):
     locks: tuple[_Name, ...] = ()
     manager_key: Annotated[bytes, Meta(max_length=32)] = b""
     addresses: tuple[_Name, ...] = ()
-    calls_back: bool = False
     can_travel: bool = True
 
 
@@ -203,8 +200,9 @@ def decode_state_hash(content: bytes) -> StateHash | None:
     return _decode(_hashes, content)
 
 
-def is_compatible(ours: Greeting, theirs: Greeting) -> bool:
-    return max(ours.oldest, theirs.oldest) <= min(ours.protocol, theirs.protocol)
+def is_same_version(ours: Greeting, theirs: Greeting) -> bool:
+    """Return whether two nodes share a log. Between releases, formats change within a version."""
+    return (ours.version, ours.format) == (theirs.version, theirs.format)
 
 
 def _decode[T](decoder: msgspec.msgpack.Decoder[T], content: bytes | memoryview) -> T | None:
@@ -230,13 +228,11 @@ class LeaseProgress(Struct, frozen=True, array_like=True):
 class EphemeralBatch(Struct, frozen=True, array_like=True):
     """Changes of the state that the manager sends to members but never replicates.
 
-    The message may get lost, and its entries for leases that have ended are void. New fields may
-    only come at the end, with a default.
+    The message may get lost, and its entries for leases that have ended are void.
 
     `seen`: when workers were last heard of, in ms since 1970. `availability`: for whom they render.
     `wake`: the machines that members on their networks are to wake. `absent`: all workers that
-    have gone without signing off; None from older managers. `stalls`: the nodes' reports since the
-    last message.
+    have gone without signing off. `stalls`: the nodes' reports since the last message.
     """
 
     status: FarmStatus
@@ -247,8 +243,7 @@ class EphemeralBatch(Struct, frozen=True, array_like=True):
     thumbnails: tuple[ThumbnailStored, ...] = ()
     availability: tuple[tuple[WorkerId, Availability], ...] = ()
     wake: tuple[NetworkCard, ...] = ()
-    unused: dict[str, float] = {}  # Fields are known by their position, so this one must stay.
-    absent: dict[WorkerId, Absence] | None = None
+    absent: dict[WorkerId, Absence] = {}
     stalls: tuple[StallsReported, ...] = ()
 
 
@@ -256,8 +251,8 @@ _decoder = msgspec.msgpack.Decoder(EphemeralBatch)
 
 
 def encode_ephemeral_state(batch: EphemeralBatch) -> bytes:
-    return bytes([VERSION]) + _encoder.encode(batch)
+    return _encoder.encode(batch)
 
 
 def decode_ephemeral_state(data: bytes) -> EphemeralBatch | None:
-    return _decode(_decoder, data[1:]) if data[:1] == bytes([VERSION]) else None
+    return _decode(_decoder, data)

@@ -30,7 +30,7 @@ BIG = bytes(256 * 1024)
 async def slow_peer(node: Node) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
     """Connect with a node; the caller decides what is read."""
     greeting = Greeting(
-        node=SLOW, name="slow", version="1", farm="home", farms=(FarmId(b"farm" * 4),)
+        node=SLOW, name="slow", version="0.1.0", farm="home", farms=(FarmId(b"farm" * 4),)
     )
     async with (
         aiohttp.ClientSession() as session,

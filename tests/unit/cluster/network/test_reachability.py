@@ -6,7 +6,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, suppress
 
 import pytest
-from msgspec import structs
 
 from flamenco_p2p.client.peer_blobs import PeerBlobs
 from flamenco_p2p.cluster.network import reachability
@@ -15,14 +14,10 @@ from flamenco_p2p.system.background import background
 from flamenco_p2p.system.sockets import between_connections
 from flamenco_p2p.transfers import file_locations
 from flamenco_p2p.transfers.file_locations import FileLocations, Peer
-from flamenco_p2p.wire.cluster.peer_protocol import Greeting
 from tests.unit.cluster.connected_nodes import HOME, Node, up
 
 
 class CallingBack(Node):
-    def greeting(self) -> Greeting:
-        return structs.replace(super().greeting(), calls_back=True)
-
     def on_way_changed(self) -> None:
         self._changed.set()
 

@@ -15,6 +15,7 @@ from flamenco_p2p.farm.cluster import NetworkCard
 from flamenco_p2p.farm.ids import FarmId
 from flamenco_p2p.wire.cluster.peer_protocol import (
     MAX_FRAME_BYTES,
+    PROTOCOL,
     CloseCode,
     Greeting,
     Heartbeat,
@@ -334,13 +335,13 @@ async def test_invalid_frames_from_a_peer_are_ignored() -> None:
 async def test_a_node_of_an_incompatible_version_gets_the_reason() -> None:
     a = Node(1)
     async with up(a), aiohttp.ClientSession() as session, _connect(session, a) as websocket:
-        await websocket.send_bytes(encode_greeting(_greeting(protocol=9, oldest=8)))
+        await websocket.send_bytes(encode_greeting(_greeting(protocol=1)))
         assert decode_greeting((await websocket.receive()).data) is not None
         reply = await websocket.receive()
         assert reply.type is WSMsgType.CLOSE
         assert reply.data == CloseCode.INCOMPATIBLE_VERSION
         assert reply.extra is not None
-        assert reply.extra.startswith("The program of that node is too new")
+        assert reply.extra.endswith("update the older one.")
         await a.until(lambda: a.incompatible_nodes)
         assert [name for name, _ in a.incompatible_nodes] == ["somebody"]
 
@@ -361,16 +362,15 @@ async def _send_random_bytes(reader: asyncio.StreamReader, writer: asyncio.Strea
     writer.close()
 
 
-def _greeting(*, protocol: int = 1, oldest: int = 1) -> Greeting:
+def _greeting(*, protocol: int = PROTOCOL) -> Greeting:
     return Greeting(
         node=node_id(9),
         name="somebody",
-        version="9",
+        version="0.1.0",
         farm="home",
         farms=(FarmId(b"farm" * 4),),
         boot=b"boot",
         protocol=protocol,
-        oldest=oldest,
     )
 
 

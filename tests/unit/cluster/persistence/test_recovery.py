@@ -12,7 +12,6 @@ import pytest
 from msgspec.structs import replace
 
 from flamenco_p2p.cluster.persistence.recovery import (
-    INCONSISTENT_MARK,
     LEFT_FARM_MARK,
     NOTICE_FILE,
     SNAPSHOT_FOLDER,
@@ -109,12 +108,11 @@ def quarantined(folder: Path) -> set[str]:
     return {path.name for path in (folder / "attic").glob("*")}
 
 
-@pytest.mark.parametrize("mark", [LEFT_FARM_MARK, INCONSISTENT_MARK])
-def test_a_node_that_left_its_farm_begins_anew(node: StoppedNode, mark: str) -> None:
-    (node.folder / mark).touch()
+def test_a_node_that_left_its_farm_begins_anew(node: StoppedNode) -> None:
+    (node.folder / LEFT_FARM_MARK).touch()
     assert recover(node.folder).hard_state is None
     assert {"farm.db.1", "raft.db.1"} <= quarantined(node.folder)
-    assert not (node.folder / mark).exists()
+    assert not (node.folder / LEFT_FARM_MARK).exists()
 
 
 # --- kinds of damage

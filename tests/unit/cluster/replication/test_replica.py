@@ -4,7 +4,6 @@ import asyncio
 import threading
 import time
 from collections.abc import AsyncIterator, Sequence
-from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -14,7 +13,7 @@ import pytest
 from flamenco_p2p import clock
 from flamenco_p2p.cluster.persistence import writer as writer_module
 from flamenco_p2p.cluster.persistence.disk_reserve import DiskReserve
-from flamenco_p2p.cluster.persistence.recovery import RAFT_DB, WRITE_FAILED_MARK
+from flamenco_p2p.cluster.persistence.recovery import WRITE_FAILED_MARK
 from flamenco_p2p.cluster.replication import pending as proposals_module
 from flamenco_p2p.common.errors import (
     Conflict,
@@ -25,10 +24,8 @@ from flamenco_p2p.common.errors import (
 )
 from flamenco_p2p.farm import job_decisions as jd
 from flamenco_p2p.farm.activity import Cause
-from flamenco_p2p.farm.decisions import RaiseLevel
 from flamenco_p2p.farm.events import JobChanged
 from flamenco_p2p.farm.ids import NodeId, RequestId
-from flamenco_p2p.farm.levels import TYPED_FIELDS
 from flamenco_p2p.farm.statuses import DesiredState
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import Entry, GenerationId, SnapshotMetadata
@@ -407,30 +404,11 @@ def resume(number: int) -> jd.SetDesiredState:
     )
 
 
-async def test_decisions_keep_their_order_in_a_farm_of_an_older_level(tmp_path: Path) -> None:
+async def test_decisions_keep_their_order(tmp_path: Path) -> None:
     async with alone(tmp_path) as member:
         await member.replica.propose(begin_job(1))
-        assert await member.reads.level() < TYPED_FIELDS
         first, second = await asyncio.gather(
             member.replica.propose(resume(1)),
             member.replica.propose(begin_job(2)),
         )
         assert first.index <= second.index
-
-
-async def test_new_fields_enter_the_log_once_the_level_is_raised(tmp_path: Path) -> None:
-    def payload_at(index: int) -> bytes:
-        with closing(RaftLog(tmp_path / RAFT_DB)) as raft_log:
-            return raft_log.read(index, 1)[0].payload
-
-    async def logs_the_cause(member: Member, number: int) -> bool:
-        await member.replica.propose(begin_job(number))
-        index = (await member.replica.propose(resume(number))).index
-        return b"cause" in await asyncio.to_thread(payload_at, index)
-
-    async with alone(tmp_path) as member:
-        assert not await logs_the_cause(member, 1)
-        await member.replica.propose(RaiseLevel(level=TYPED_FIELDS))
-        assert await logs_the_cause(member, 2)
-    async with alone(tmp_path) as member:
-        assert await logs_the_cause(member, 3)

@@ -6,8 +6,8 @@ import pytest
 
 from flamenco_p2p.api import problem_report
 from flamenco_p2p.cluster.lock import state as lock_state
-from flamenco_p2p.cluster.manager_role import LEVEL_WAIT_FILE
 from flamenco_p2p.cluster.persistence.recovery import LEFT_FARM_MARK
+from flamenco_p2p.cluster.persistence.version_change import VERSION_FILE
 from flamenco_p2p.common.machine.node_search import LEFT_FARMS_FILE
 from flamenco_p2p.common.machine.own_names import DATA_FOLDER
 from flamenco_p2p.common.protocol.raw_passes import INCOMING_FOLDER, SUFFIX
@@ -21,8 +21,11 @@ pytestmark = pytest.mark.on_windows
 
 def test_the_marks_of_leaving_a_farm_are_deleted() -> None:
     assert DATA_FOLDER.has_file(LEFT_FARMS_FILE)
-    assert DATA_FOLDER.has_file(LEVEL_WAIT_FILE)
     assert DATA_FOLDER.has_file(LEFT_FARM_MARK)
+
+
+def test_the_version_of_the_data_is_deleted() -> None:
+    assert DATA_FOLDER.has_file(VERSION_FILE)
 
 
 def test_the_report_of_a_problem_is_deleted() -> None:

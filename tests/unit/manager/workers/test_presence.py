@@ -177,7 +177,7 @@ async def test_flamencos_worker_is_not_responding_once_its_reports_are_overdue(
     )
 
 
-async def test_a_member_believes_the_manager_unless_that_is_too_old_to_tell(tmp_path: Path) -> None:
+async def test_a_member_believes_the_manager(tmp_path: Path) -> None:
     async with small_farm(tmp_path) as farm:
         box, shared = await farm.worker("box", node=BOX), farm.manager.ephemeral_state
         said(farm, box, Contact.SILENT)

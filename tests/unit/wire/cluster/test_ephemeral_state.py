@@ -4,7 +4,6 @@ from flamenco_p2p.farm.events import LastRendered, TaskLogged
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import FarmStatus
 from flamenco_p2p.wire.cluster.peer_protocol import (
-    VERSION,
     EphemeralBatch,
     LeaseProgress,
     decode_ephemeral_state,
@@ -26,14 +25,7 @@ def test_a_batch_is_read_as_it_was_written() -> None:
     assert decode_ephemeral_state(encode_ephemeral_state(BATCH)) == BATCH
 
 
-def test_fields_of_a_newer_program_are_ignored() -> None:
-    empty = encode_ephemeral_state(EphemeralBatch(FarmStatus.IDLE))
-    longer = bytes([empty[0], empty[1] + 1]) + empty[2:] + b"\x01"
-    assert decode_ephemeral_state(longer) == EphemeralBatch(FarmStatus.IDLE)
-
-
-def test_other_versions_and_damaged_batches_are_ignored() -> None:
+def test_damaged_batches_are_ignored() -> None:
     data = encode_ephemeral_state(BATCH)
-    assert decode_ephemeral_state(bytes([VERSION + 1]) + data[1:]) is None
     assert decode_ephemeral_state(data[:-1]) is None
     assert decode_ephemeral_state(b"") is None

@@ -24,7 +24,7 @@ from flamenco_p2p.wire.cluster.peer_protocol import (
     encode_heartbeat,
     encode_state_hash,
     frame,
-    is_compatible,
+    is_same_version,
 )
 
 NODE = NodeId(b"n" * 16)
@@ -86,11 +86,7 @@ def test_invalid_frames_are_ignored_without_an_exception(data: bytes) -> None:
     decode_state_hash(data)
 
 
-def test_two_versions_are_compatible_with_a_common_protocol() -> None:
-    now = GREETING
-    next_one = structs.replace(now, protocol=2)
-    far_one = structs.replace(now, protocol=3, oldest=2)
-    assert is_compatible(now, next_one)
-    assert is_compatible(next_one, far_one)
-    assert not is_compatible(now, far_one)
-    assert not is_compatible(far_one, now)
+def test_nodes_share_a_log_only_with_the_same_version_and_format() -> None:
+    assert is_same_version(GREETING, structs.replace(GREETING, name="another"))
+    assert not is_same_version(GREETING, structs.replace(GREETING, version="9.0"))
+    assert not is_same_version(GREETING, structs.replace(GREETING, format=GREETING.format + 1))
