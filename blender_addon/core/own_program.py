@@ -35,6 +35,7 @@ from flamenco_p2p.common.machine.own_names import USER_FOLDER
 from flamenco_p2p.common.machine.program_folder import (
     DOWNLOADS,
     INSTALL_COMMAND,
+    SCRATCH,
     Staging,
     delete_programs,
     download_version,
@@ -54,7 +55,6 @@ CARRIED = Path(__file__).parents[1] / "node"
 BUSY_TRIES, BUSY_PAUSE_S = 40, 0.25
 _COMMITTED = "/flamenco_p2p/committed.txt"
 _DAMAGED = (zipfile.BadZipFile, tarfile.TarError, zlib.error, EOFError, ValueError)
-ABANDONED_AFTER_S = 3600.0
 _noted_folders: set[Path] = set()
 
 
@@ -130,7 +130,7 @@ def prepare(download: Path | None, environ: Mapping[str, str]) -> Unpacked | Non
             _install_zip(download, environ)
         else:
             _run(("/bin/sh", str(download)), "--version", environ=environ)
-            _stop(old, environ)
+            _stop(old, environ)  # The installer stops only a node that runs from its own place.
         if old is None:
             note_origin(environ, is_from_addon=True)
             note_addon_folder(environ, CARRIED.parent)
@@ -145,13 +145,14 @@ def prepare(download: Path | None, environ: Mapping[str, str]) -> Unpacked | Non
 
 
 def _repairing_download(copy: Unpacked, carried: Path | None) -> Path | None:
-    """Return the newest zip that can repair a damaged copy of the program, or None.
+    """Return the newest download that can repair a damaged copy of the program, or None.
 
-    The zip must not be older than the copy.
+    The download must not be older than the copy.
     """
     kept = (*copy.folder.glob(DOWNLOADS), *Staging(copy.folder).program.glob(DOWNLOADS))
     for download in sorted(filter(None, (carried, *kept)), key=_rank, reverse=True):
-        if zipfile.is_zipfile(download) and _rank(download) >= rank_of(copy.folder):
+        is_readable = download.suffix != ".zip" or zipfile.is_zipfile(download)
+        if is_readable and _rank(download) >= rank_of(copy.folder):
             return download
     return None
 
@@ -162,7 +163,7 @@ def _install_zip(download: Path, environ: Mapping[str, str]) -> None:
     place.parent.mkdir(parents=True, exist_ok=True)
     # `mkdtemp` will not do: on Windows, its folder admits only its owner, which is the group of
     # administrators if Blender runs as an administrator.
-    work = place.with_name(f"unpacking-{uuid.uuid4().hex[:8]}")
+    work = place.with_name(f"{SCRATCH}{uuid.uuid4().hex[:8]}")
     make_folder(work)
     try:
         (new := work / "new").mkdir()
@@ -176,11 +177,6 @@ def _install_zip(download: Path, environ: Mapping[str, str]) -> None:
         _run(command, INSTALL_COMMAND, str(new), str(place), environ=environ)
     finally:
         delete_tree(work, ignore_errors=True)
-    # Only old leftovers are deleted, since another Blender may be installing from a recent folder.
-    for other in place.parent.glob("unpacking-*"):
-        with suppress(OSError):
-            if time.time() - other.stat().st_mtime > ABANDONED_AFTER_S:
-                delete_tree(other)
 
 
 def _is_whole(copy: Unpacked) -> bool:

@@ -8,7 +8,7 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, Final
@@ -48,7 +48,6 @@ class NewerInstalled(Conflict):
             f"A newer flamenco-p2p ({version_of(folder)}) is installed in {folder}.",
             remedy="To repair or update it, use a newer download.",
         )
-        self.folder = folder
 
 
 def _with_own_python(folder: Path, arguments: Sequence[str]) -> tuple[list[str], dict[str, str]]:
@@ -62,14 +61,12 @@ def install(
     unpacked: Path,
     place: Path,
     *,
-    others: Iterable[Path] = (),
     allow_older: bool = False,
     command_for: CommandFor = _with_own_python,
 ) -> None:
     """Make `place` a copy of the program in `unpacked`, which the caller deletes afterwards.
 
-    `others` are further installed versions, which the new one supersedes. Replacing a program stops
-    the node. Raises `NewerInstalled`, `Conflict`.
+    Replacing a program stops the node. Raises `NewerInstalled`, `Conflict`.
     """
     staging = Staging(place)
     try:
@@ -78,9 +75,8 @@ def install(
         with _only_installer(staging):
             if staging.ready.exists():  # an earlier installer was interrupted
                 _replace(place, staging)
-            newest = max((place, *others), key=rank_of)
-            if rank_of(unpacked) < rank_of(newest) and not allow_older:
-                raise NewerInstalled(newest)
+            if rank_of(unpacked) < rank_of(place) and not allow_older:
+                raise NewerInstalled(place)
             names = replacing.files_in(unpacked)
             if replacing.is_copy(place, of=unpacked):
                 replacing.write_list(place, {*names, *(listed_files(place) or ())}, place, staging)

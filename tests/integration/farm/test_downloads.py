@@ -1,6 +1,7 @@
 """The Linux download, built from this checkout, and the start script of the Mac's app."""
 
 import gzip
+import json
 import os
 import shutil
 import subprocess
@@ -167,11 +168,15 @@ def test_peoples_files_outlast_install_start_update_leave_and_removal(
         strangers.fill(old, ("", "bin", "lib", package))
         strangers.fill(disk / SUBFOLDER, DATA_FOLDERS)
         run(program, "submit", "--type", "echo-sleep-test", "--set", "message=hello", "--wait")
-        run(program, "stop")
 
         run(newer, "start")
-        eventually(lambda: not strangers.others_in(old), LIMIT_S)
-        strangers.fill(*programs_in(versions), ("", "bin", "lib", package))
+        assert programs_in(versions) == [old]
+        assert [one.name for one in old.glob("flamenco-p2p-*-linux-*")] == [
+            packing.download_name("linux-any", "90.0.0")
+        ]
+        address = (disk / SUBFOLDER / "address").read_text().strip()
+        with urllib.request.urlopen(f"{address}/api/p2p/v1/cluster") as answer:  # noqa: S310
+            assert [one["version"] for one in json.load(answer)["nodes"]] == ["90.0.0"]
         run(newer, "leave", "--yes", "--lose-results")
         run(newer, "uninstall", "--yes", "--lose-results")
     except BaseException:

@@ -1,6 +1,7 @@
 """The installer as a process, with small programs that print what their files contain."""
 
 import itertools
+import os
 import re
 import shutil
 import signal
@@ -11,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from flamenco_p2p.common.errors import Conflict
-from flamenco_p2p.common.machine.own_folders import MARK
+from flamenco_p2p.common.machine.own_folders import MARK, make_folder
 from flamenco_p2p.common.machine.program_folder import delete_programs
 from flamenco_p2p.distribution import installer, packing
-from flamenco_p2p.distribution.installation import Installation
+from flamenco_p2p.distribution.installation import Shortcuts
 from flamenco_p2p.distribution.installer import NewerInstalled, install
 from flamenco_p2p.distribution.replacing import SET_ASIDE
 from tests.trials.software import interrupted_installer
@@ -137,6 +138,7 @@ def test_of_simultaneous_installers_the_newest_wins(tmp_path: Path, place: Path)
 
 
 def test_an_older_download_for_linux_starts_the_newer_program(tmp_path, monkeypatch) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "Anna's data"))
     download = tmp_path / "download"
     for version, started in (("1.0", "1.0"), ("3.0", "3.0"), ("2.0", "3.0")):
@@ -145,13 +147,14 @@ def test_an_older_download_for_linux_starts_the_newer_program(tmp_path, monkeypa
         done = subprocess.run(["sh", download, "status"], capture_output=True, text=True)
         assert done.stdout == output_of(tmp_path / started), done.stderr
         assert ("A newer flamenco-p2p" in done.stderr) == (version != started)
+    assert [one.name for one in tmp_path.glob("Anna's data/flamenco-p2p/program/*")] == ["current"]
 
 
 def test_command_and_menu_lead_to_a_new_download_before_it_has_run_a_node(tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
-    old = Installation(unpack(tmp_path / "data/flamenco-p2p/program", "1.0"), tmp_path)
-    old.update()
+    old = Shortcuts(unpack(tmp_path / "data/flamenco-p2p/program", "1.0"), tmp_path)
+    old.write()
     download = tmp_path / "download"
     files = read_folder(unpack(tmp_path, "2.0"))
     download.write_bytes(packing.one_file(files, "linux-x86_64", "2.0"))
@@ -160,6 +163,19 @@ def test_command_and_menu_lead_to_a_new_download_before_it_has_run_a_node(tmp_pa
     assert output_of(start.parents[1]) == output_of(tmp_path / "2.0")
     assert str(start) in old.menu_entry.read_text()
     assert "restart" in done.stderr
+
+
+def test_only_old_scratch_folders_of_installers_are_deleted(tmp_path: Path, place: Path) -> None:
+    theirs = write_by_hand(place.parent, "unpacking-theirs/notes.txt")
+    for name in ("unpacking-old", "unpacking-recent", "another"):
+        make_folder(place.with_name(name))
+    for name in ("unpacking-old", "unpacking-theirs", "another"):
+        os.utime(place.with_name(name), (1, 1))
+    program = unpack(tmp_path, "1.0")
+    subprocess.run([program / "bin/flamenco-p2p", "install-unpacked", program, place], check=True)
+    left = {one.name for one in place.parent.iterdir()}
+    assert left == {"another", "current", "unpacking-recent", "unpacking-theirs"}
+    assert packing.read_folder(place.parent).items() >= theirs.items()
 
 
 def write_by_hand(folder: Path, *names: str) -> dict[str, bytes]:

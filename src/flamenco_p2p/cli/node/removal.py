@@ -16,7 +16,6 @@ from flamenco_p2p.bundled_files import installed_python, standalone_folder
 from flamenco_p2p.cli.node import own_data
 from flamenco_p2p.common.errors import InternalError
 from flamenco_p2p.common.machine import own_files
-from flamenco_p2p.common.machine.addon_notes import programs_folder
 from flamenco_p2p.common.machine.node_search import OWN_FOLDER, user_folder
 from flamenco_p2p.common.machine.own_folders import (
     Contents,
@@ -29,7 +28,7 @@ from flamenco_p2p.common.machine.own_names import CACHE_FOLDER, USER_FOLDER
 from flamenco_p2p.common.machine.program_folder import delete_programs
 from flamenco_p2p.data_folder import NODE_FILE, DataFolder, cache_folder, default_folder
 from flamenco_p2p.distribution import blender_wheel, service
-from flamenco_p2p.distribution.installation import installation, runs_from
+from flamenco_p2p.distribution.installation import shortcuts_to, users_place
 from flamenco_p2p.system.late_deletion import delete_after_exit
 from flamenco_p2p.system.tools import runs_on
 
@@ -43,11 +42,9 @@ def removal_summary(data_dir: Path, blenders: Sequence[str]) -> Iterator[str]:
         yield f"the farm's add-on, if this Blender has it (Blender stays): {blender}"
     if service.is_this_process():
         yield f"the program in {service.PROGRAM}, and the user {service.USER}"
-    download = installation()
-    for path in [] if download is None else download.installed_paths():
-        yield f"the program: {path}"
-    if download is None and (programs := _unpacked_programs()) is not None:
-        yield f"the program: {programs}"
+    if (place := users_place()) is not None:
+        for path in (*_shortcut_files(place), place.parent):
+            yield f"the program: {path}"
     if (uninstaller := _windows_uninstaller()) is not None:
         yield f"the program: {uninstaller.parent}"
 
@@ -75,11 +72,11 @@ def finish_on_windows(folder: DataFolder | None, *, with_program: bool = True) -
     if not runs_on("win32"):
         return
     found = [own_data.find(folder.path)] if folder is not None else []
-    if with_program and (programs := _unpacked_programs()) is not None:
-        for version in own_folders_in(programs):
-            delete_tree(version, ignore_errors=True)
-            found.append(contents_of(version))
-        found.append(Contents([], [programs]))
+    if with_program and (place := users_place()) is not None:
+        for program in own_folders_in(place.parent):
+            delete_tree(program, ignore_errors=True)
+            found.append(contents_of(program))
+        found.append(Contents([], [place.parent]))
     if in_use := [path for contents in found for path in contents.paths]:
         folders = [path for contents in found for path in contents.folders]
         delete_after_exit(in_use, if_empty=[*folders, user_folder(os.environ)])
@@ -110,11 +107,10 @@ def remove_program() -> str:
         service.clear_home()
         return "The node and its data are removed."
     done = "flamenco-p2p is removed from this machine."
-    if (download := installation()) is not None:
-        download.remove()
-        kept = f" {_stays(download.versions)}" if download.versions.exists() else ""
-        return f"{done} You can also delete the downloaded file.{kept}"
-    if (programs := _unpacked_programs()) is not None:
+    if (place := users_place()) is not None:
+        programs = place.parent
+        for shortcut in _shortcut_files(place):
+            shortcut.unlink()
         if runs_on("win32"):
             return f"{done} Its folder is deleted in a moment: {programs}"
         if not delete_programs(programs):
@@ -130,10 +126,8 @@ def remove_program() -> str:
     return f"To finish, run: {_package_uninstall_command()}"
 
 
-def _unpacked_programs() -> Path | None:
-    """Return the folder into which the add-on or a line of `/get` has put this program."""
-    programs = programs_folder(os.environ)
-    return programs if runs_from(programs) else None
+def _shortcut_files(place: Path) -> list[Path]:
+    return [] if (shortcuts := shortcuts_to(place)) is None else shortcuts.paths()
 
 
 def _windows_uninstaller() -> Path | None:

@@ -50,7 +50,7 @@ from flamenco_p2p.data_folder import (
     was_on_this_computer,
 )
 from flamenco_p2p.distribution import blender_wheel
-from flamenco_p2p.distribution.installation import installation, installed_command
+from flamenco_p2p.distribution.installation import installed_command, shortcuts_to, users_place
 from flamenco_p2p.farm.cluster import ClusterView, NodeView
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.software import UpdateOrder
@@ -456,10 +456,10 @@ def _startup_lines(
 
 
 def _complete_installation() -> None:
-    """Add a command and a menu entry for a downloaded program."""
-    if (download := installation()) is not None:
+    """Add the command and the menu entry of a downloaded program, if its installer could not."""
+    if (shortcuts := shortcuts_to(users_place())) is not None:
         try:
-            download.update()
+            shortcuts.write()
         except OSError as error:
             log.warning("could not add a command and a menu entry for this program: %s", error)
 

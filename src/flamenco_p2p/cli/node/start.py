@@ -15,12 +15,12 @@ from flamenco_p2p.cli.output import print_line, print_lines
 from flamenco_p2p.cli.status import status_lines
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
 from flamenco_p2p.common.errors import FarmError, Refused
-from flamenco_p2p.common.machine.addon_notes import note_origin, programs_folder
+from flamenco_p2p.common.machine.addon_notes import note_origin
 from flamenco_p2p.common.machine.blender_variables import remember_blender
 from flamenco_p2p.common.machine.node_search import user_folder
 from flamenco_p2p.config import load_config
 from flamenco_p2p.distribution.blender_wheel import embedded_python, fetchable, is_asked_for
-from flamenco_p2p.distribution.installation import program_command, runs_from
+from flamenco_p2p.distribution.installation import program_command, users_place
 from flamenco_p2p.system.tools import start_apart
 from flamenco_p2p.wire.farm_info import Cluster
 from flamenco_p2p.worker.programs import FETCHES_BLENDER, blender_candidates
@@ -45,7 +45,7 @@ _NO_BLENDER: Final = (
 def start(*, join: str | None, blender: Path | None) -> None:
     """Start this machine's node in the background."""
     node = TargetNode(target_node().data_dir, is_named=True)
-    if runs_from(programs_folder(os.environ)):
+    if users_place() is not None:
         with suppress(OSError):  # at worst, the node asks once whether it stays
             note_origin(os.environ, is_from_addon=False)
     if (cluster := _cluster_of(node)) is not None:

@@ -18,7 +18,7 @@ TOKEN_BYTES = 32
 NODE_FILE = "node.json"
 LEFT_FARMS_FILE = "left-farms"
 UNPACKED_FOLDER = Path("program", "current")
-"""In the `user_folder`: the zip that the add-on has brought along, and its content."""
+"""In the `user_folder`: the program from the add-on, a line of `/get` or the download for Linux."""
 FOR_ADDON = "_FLAMENCO_P2P_FOR_ADDON"  # a variable: the add-on runs this command
 DATA_MARK = ".flamenco-p2p-node"
 """It makes a folder a node's data folder."""

@@ -11,6 +11,8 @@ from .own_folders import delete_tree, own_folders_in
 INSTALL_COMMAND = "install-unpacked"
 DOWNLOADS = "flamenco-p2p-*-*-*"
 """A program keeps its download for other machines, and the add-on repairs the program from it."""
+SCRATCH = "unpacking-"
+"""The names of the folders beside a place into which downloads are unpacked begin with this."""
 COMMITTED_FILE = "committed.txt"
 PYTHON_FILE = "packages-for.txt"
 """In an update: the cache tag of the installed Python, or the folder of one that was brought."""
@@ -53,7 +55,7 @@ def start_command(folder: Path) -> tuple[str, ...]:
 
 
 def programs_in(folder: Path) -> list[Path]:
-    """Return the versions that lie side by side in a folder."""
+    """Return the folders with a program that lie in a folder."""
     return sorted(filter(start_file, folder.glob("*")))
 
 

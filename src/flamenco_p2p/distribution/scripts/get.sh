@@ -9,8 +9,8 @@ install_service() ( # 3: the node has to be root's own
     trap 'rm -rf "$scratch"' EXIT
     chmod a+rx "$scratch"
     chmod a+r "$file" # the service offers its copy to other machines
-    XDG_DATA_HOME=$scratch sh "$file" --version > /dev/null || exit 2
-    "$scratch"/flamenco-p2p/program/*/bin/flamenco-p2p install-service "$@"
+    HOME=$scratch XDG_DATA_HOME=$scratch sh "$file" --version > /dev/null || exit 2
+    "$scratch/flamenco-p2p/program/current/bin/flamenco-p2p" install-service "$@"
 )
 main() { # runs only once the whole script has arrived
     farm=@FARM@
