@@ -6,7 +6,8 @@ from pathlib import Path
 
 from downloads import pythons
 from downloads.program import install, list_contents
-from downloads.tools import run
+from downloads.tools import run, write_files
+from flamenco_p2p.common.machine.program_folder import PACKAGES, PYTHON
 from flamenco_p2p.distribution import own_copy, packing
 
 SYSTEM = "linux-x86_64"
@@ -19,31 +20,22 @@ def build(
 ) -> Iterator[tuple[Path, str]]:
     """Build the executable in `folder`; yield its path and a note for the person who builds it."""
     program = folder / "program"
-    is_portable = pythons.fetch(SYSTEM, program, is_required=is_release)
+    python, packages = program / PYTHON, program / PACKAGES
+    is_portable = pythons.fetch(SYSTEM, python, is_required=is_release)
     if not is_portable:
-        _copy_own_python(program)
-    (library,) = (program / "lib").glob("python3.*/")
-    python = library.name.removeprefix("python")
-    packages = library / "site-packages"
-    install(wheel, packages, platform=PLATFORM, python=python)
-    (packages / "sitecustomize.py").write_bytes(packing.script("sitecustomize_posix.py"))
+        write_files(python, own_copy.linux_python())
+    (library,) = (python / "lib").glob("python3.*/")
+    series = library.name.removeprefix("python")
+    install(wheel, packages, platform=PLATFORM, python=series)
     for path in packages.rglob("*.so*"):
         run("strip", "--strip-unneeded", str(path))
-    python_parts = pythons.parts_of(program / "bin" / library.name)
+    python_parts = pythons.parts_of(python / "bin" / library.name)
     (program / "CONTENTS.txt").write_text(list_contents(packages, python_parts))
-    files = packing.read_folder(program)
-    files["bin/flamenco-p2p"] = packing.script("flamenco-p2p.sh", PYTHON=library.name)
+    files = packing.read_folder(program) | packing.start_files(SYSTEM, series)
     executable = folder / packing.download_name(SYSTEM, version)
     executable.write_bytes(packing.one_file(files, SYSTEM, version))
     executable.chmod(0o755)
     yield executable, "" if is_portable else _compatibility_note()
-
-
-def _copy_own_python(folder: Path) -> None:
-    for name, content in own_copy.linux_python().items():
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_bytes(content)
-        (folder / name).chmod(0o755)
 
 
 def _compatibility_note() -> str:

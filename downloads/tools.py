@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from flamenco_p2p.distribution.packing import TIME_S, below, read_folder, zipped
+from flamenco_p2p.distribution.packing import TIME_S, Files, below, mode_of, read_folder, zipped
 
 
 def run(*command: str, check: bool = True) -> subprocess.CompletedProcess[str]:
@@ -22,6 +22,14 @@ def run(*command: str, check: bool = True) -> subprocess.CompletedProcess[str]:
     if check and done.returncode:
         sys.exit(f"{' '.join(command)} failed:\n{done.stdout}{done.stderr}".rstrip())
     return done
+
+
+def write_files(folder: Path, files: Files) -> None:
+    """Write files below a folder, with the permissions that they have in a download."""
+    for name, content in files.items():
+        (path := folder / name).parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(content)
+        path.chmod(mode_of(name))
 
 
 def write_zip(folder: Path, path: Path) -> None:

@@ -11,11 +11,13 @@ import distlib
 from downloads import pythons
 from downloads.program import HERE, install, list_contents
 from downloads.signing import makensis, sign_for_windows
-from downloads.tools import run, write_zip
+from downloads.tools import run, write_files, write_zip
+from flamenco_p2p.common.machine.program_folder import PACKAGES, PYTHON
 from flamenco_p2p.distribution.fetching import SYSTEMS
-from flamenco_p2p.distribution.packing import DATE, WINDOWS_PATHS, script, windows_paths_file
+from flamenco_p2p.distribution.packing import DATE, start_files
 
-SERIES = SYSTEMS["windows-x64"].python
+SYSTEM = "windows-x64"
+SERIES = SYSTEMS[SYSTEM].python
 PLATFORM = "x86_64-pc-windows-msvc"
 COMPRESSOR = "/SOLID lzma"
 SCRIPTS = HERE / "on_windows"
@@ -27,18 +29,16 @@ def build(
 ) -> Iterator[tuple[Path, str]]:
     """Build both in `folder`; yield each path and a note for the person who builds them."""
     program = folder / "flamenco-p2p"
-    python = program / "python"
     program.mkdir()
-    is_portable = pythons.fetch_for_windows(python, is_required=is_release)
+    is_portable = pythons.fetch_for_windows(program / PYTHON, is_required=is_release)
     note = "" if is_portable else "with conda-forge's Python: no portable one could be downloaded"
-    install(wheel, python / "packages", platform=PLATFORM, python=SERIES)
-    (python / windows_paths_file(SERIES)).write_bytes(WINDOWS_PATHS)
-    (python / "packages" / "sitecustomize.py").write_bytes(script("sitecustomize_windows.py"))
+    install(wheel, program / PACKAGES, platform=PLATFORM, python=SERIES)
+    write_files(program, start_files(SYSTEM, SERIES))
     for name, (interpreter, file) in _PROGRAMS.items():
         source = (SCRIPTS / file).read_text("utf-8")
         (program / name).write_bytes(launcher(rf"<launcher_dir>\python\{interpreter}.exe", source))
     (program / "CONTENTS.txt").write_text(
-        list_contents(python / "packages", [pythons.PARTS.format(SERIES)])
+        list_contents(program / PACKAGES, [pythons.PARTS.format(SERIES)])
     )
     shutil.copy(HERE.parent / "src/flamenco_p2p/icons/favicon.ico", program / "icon.ico")
     name = f"flamenco-p2p-{version}-windows-x64"

@@ -64,8 +64,7 @@ def standalone_folder() -> Path | None:
 
 def download_around(prefix: Path) -> Path | None:
     """Return the folder of the download of which a Python is a part, if any."""
-    folders = (folder for folder in (prefix, prefix.parent) if (folder / "CONTENTS.txt").exists())
-    return next(folders, None)
+    return prefix.parent if (prefix.parent / "CONTENTS.txt").exists() else None
 
 
 def is_standalone() -> bool:

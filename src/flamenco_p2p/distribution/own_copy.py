@@ -19,6 +19,7 @@ from flamenco_p2p.bundled_files import download_around
 from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.distribution import packing
 from flamenco_p2p.distribution.packing import UNNEEDED, Files, below, read_folder
+from flamenco_p2p.distribution.replacing import SET_ASIDE
 from flamenco_p2p.rules.requirements import applicable, package_name
 from flamenco_p2p.system.disk import real_path
 from flamenco_p2p.system.tools import output_of, runs_on
@@ -26,8 +27,7 @@ from flamenco_p2p.system.tools import output_of, runs_on
 SERIES: Final = f"3.{sys.version_info.minor}"
 # People may have put files of their own beside these.
 _OF_A_DOWNLOAD: Final = re.compile(
-    r"(bin|lib|lib64|python|Contents)/.+"
-    r"|CONTENTS\.txt|icon\.ico|(flamenco-p2p|Render.Farm)\.(exe|cmd)"
+    r"python/.+|bin/flamenco-p2p|CONTENTS\.txt|icon\.ico|(flamenco-p2p|Render.Farm)\.(exe|cmd)"
 )
 _NOT_OF_A_PACKAGE: Final = ("..", "__pycache__", "tests", "direct_url.json", "*.pth")
 # The C library: every Linux has it, and a program must not load two versions of it.
@@ -45,8 +45,7 @@ def can_be_copied() -> bool:
 def read(system: str) -> Files:
     """Return the folder of a download for this system. Raises `OSError`, `Conflict`."""
     if (folder := download_around(Path(sys.prefix))) is not None:
-        top = folder.parents[1] if folder.parent.name == "Contents" else folder
-        files = read_folder(top, without=("__pycache__", "flamenco-p2p-*", "_CodeSignature"))
+        files = read_folder(folder, without=("__pycache__", "flamenco-p2p-*", f"{SET_ASIDE}-*"))
         return {path: one for path, one in files.items() if _OF_A_DOWNLOAD.fullmatch(path)}
     places = {
         path: place
@@ -113,7 +112,7 @@ def linux_python(extensions: Iterable[Path] = ()) -> Files:
         **below(library, read_folder(stdlib, without=(*UNNEEDED, "lib-dynload"))),
         **{path: _stripped(place) for path, place in native.items()},
         f"bin/{name}": packing.script("python.sh"),
-        f"lib/{name}/dist-packages/site-packages.pth": b"../site-packages\n",  # for Debian's Python
+        f"lib/{name}/dist-packages/packages.pth": packing.PATH_TO_PACKAGES,  # for Debian's Python
     }
 
 

@@ -17,11 +17,14 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from flamenco_p2p.common.machine.program_folder import LINUX_START, PACKAGES, PYTHON
+
 Files = dict[str, bytes]
 """Contents by their paths, with slashes."""
 
 SCRIPTS: Final = Path(__file__).with_name("scripts")
 APP: Final = "Render Farm.app"
+APP_RESOURCES: Final = "Contents/Resources"
 TIME_S: Final = 1_767_225_600  # of all files in archives
 DATE: Final = (2026, 1, 1, 0, 0, 0)
 
@@ -38,18 +41,16 @@ UNNEEDED_ON_WINDOWS: Final = (
 )
 """Files for compilers and debuggers, Tk, and the C runtime that Windows 10 has itself."""
 
-WINDOWS_PATHS: Final = b"Lib\r\nDLLs\r\n.\r\npackages\r\nimport site\r\n"
+_WINDOWS_PATHS: Final = b"Lib\r\nDLLs\r\n.\r\npackages\r\nimport site\r\n"
 """The only places where the Python for Windows looks for modules, whatever the environment says."""
+PATH_TO_PACKAGES: Final = b"../../../packages\n"
+"""A `.pth` file for `lib/python3.X/site-packages` of the Python for Linux and macOS."""
 _WINDOWS_COMMAND: Final = b'@"%~dp0python\\python.exe" -P -m flamenco_p2p.cli %*\r\n'
 
 
 def download_name(system: str, version: str) -> str:
     """`system`: with its processor, such as "windows-x64"."""
     return f"flamenco-p2p-{version}-{system}{'' if system.startswith('linux') else '.zip'}"
-
-
-def windows_paths_file(series: str) -> str:
-    return f"python{series.replace('.', '')}._pth"
 
 
 def script(name: str, **values: str) -> bytes:
@@ -92,28 +93,42 @@ def laid_out(system: str, series: str, python: Files, packages: Files) -> Files:
     """Return the folder of a download without the program. `series`: such as "3.15"."""
     names = sorted({path.partition("/")[0] for path in packages if ".dist-info/" in path})
     lines = (f"Python {series}, and the packages whose licences are in these folders:", *names, "")
-    contents = {"CONTENTS.txt": "\n".join(lines).encode()}
+    files = {"CONTENTS.txt": "\n".join(lines).encode()}
+    if system.startswith("windows"):  # a release has a launcher instead
+        files["flamenco-p2p.cmd"] = _WINDOWS_COMMAND
+    return files | below(PYTHON, python) | below(PACKAGES, packages) | start_files(system, series)
+
+
+def start_files(system: str, series: str) -> Files:
+    """Return the files of a download that lead its Python to the packages, and start it."""
     if system.startswith("windows"):
-        packages = packages | {"sitecustomize.py": script("sitecustomize_windows.py")}
-        paths = {windows_paths_file(series): WINDOWS_PATHS}
-        inner = python | paths | below("packages", packages)
-        return contents | below("python", inner) | {"flamenco-p2p.cmd": _WINDOWS_COMMAND}
-    packages = packages | {"sitecustomize.py": script("sitecustomize_posix.py")}
-    if system.startswith("macos"):
-        resources = contents | below("python", python) | below("packages", packages)
-        start = {"Contents/MacOS/flamenco-p2p": script("start_macos.sh", SERIES=series)}
-        return start | below("Contents/Resources", resources)
-    start = {"bin/flamenco-p2p": script("flamenco-p2p.sh", PYTHON=f"python{series}")}
-    return contents | python | start | below(f"lib/python{series}/site-packages", packages)
+        return {
+            f"{PYTHON}/python{series.replace('.', '')}._pth": _WINDOWS_PATHS,
+            f"{PACKAGES}/sitecustomize.py": script("sitecustomize_windows.py"),
+        }
+    files = {
+        f"{PYTHON}/lib/python{series}/site-packages/packages.pth": PATH_TO_PACKAGES,
+        f"{PACKAGES}/sitecustomize.py": script("sitecustomize_posix.py"),
+    }
+    if system.startswith("linux"):
+        files[LINUX_START] = script("flamenco-p2p.sh", SERIES=series)
+    return files
+
+
+def app_files(series: str, version: str) -> Files:
+    """Return the files of the Mac's app outside `APP_RESOURCES`, where the download's folder is."""
+    return {
+        "Contents/MacOS/flamenco-p2p": script("start_macos.sh", SERIES=series),
+        "Contents/Info.plist": plistlib.dumps(app_info(version)),
+    }
 
 
 def with_packages(folder: Files, packages: Files) -> Files:
     """Return the folder of a download, with these packages in place of their earlier versions."""
-    place = next(path for path in folder if path.endswith("/click/core.py")).rsplit("/", 2)[0]
     names = {re.split("[/-]", path)[0] for path in packages}  # of modules, and of their metadata
-    own = tuple(f"{place}/{name}{end}" for name in names for end in "/-")
+    own = tuple(f"{PACKAGES}/{name}{end}" for name in names for end in "/-")
     files = {path: content for path, content in folder.items() if not path.startswith(own)}
-    return files | below(place, packages)
+    return files | below(PACKAGES, packages)
 
 
 def pack(system: str, version: str, folder: Files, program: Files) -> bytes:
@@ -123,7 +138,12 @@ def pack(system: str, version: str, folder: Files, program: Files) -> bytes:
         return one_file(files, system, version, level=1)  # somebody waits, on a fast network
     if system.startswith("windows"):
         return zipped(below("flamenco-p2p", files))
-    return zipped(below(APP, files | {"Contents/Info.plist": plistlib.dumps(app_info(version))}))
+    return zipped(below(APP, below(APP_RESOURCES, files) | app_files(_series_of(files), version)))
+
+
+def _series_of(folder: Files) -> str:
+    libraries = (re.match(rf"{PYTHON}/lib/python(3\.\d+)/", path) for path in folder)
+    return next(filter(None, libraries))[1]
 
 
 def one_file(files: Files, system: str, version: str, level: int = 6) -> bytes:
@@ -135,7 +155,7 @@ def one_file(files: Files, system: str, version: str, level: int = 6) -> bytes:
     ):
         for path, content in sorted(below("program", files).items()):
             entry = tarfile.TarInfo(path)
-            entry.size, entry.mode, entry.mtime = len(content), _mode(path), TIME_S
+            entry.size, entry.mode, entry.mtime = len(content), mode_of(path), TIME_S
             archive.addfile(entry, io.BytesIO(content))
     digest = hashlib.sha256(buffer.getvalue()).hexdigest()[:12]
     values = {"VERSION": version, "SUM": digest, "NAME": download_name(system, version)}
@@ -148,7 +168,7 @@ def zipped(files: Files) -> bytes:
     with zipfile.ZipFile(buffer, "w") as archive:
         for path, content in sorted(files.items()):
             entry = zipfile.ZipInfo(path, DATE)
-            entry.create_system, entry.external_attr = 3, (0o100000 | _mode(path)) << 16  # Unix
+            entry.create_system, entry.external_attr = 3, (0o100000 | mode_of(path)) << 16  # Unix
             archive.writestr(entry, content, zipfile.ZIP_DEFLATED)
     return buffer.getvalue()
 
@@ -157,7 +177,7 @@ def is_executable(path: str) -> bool:
     return is_among(path, ("bin", "MacOS"))
 
 
-def _mode(path: str) -> int:
+def mode_of(path: str) -> int:
     return 0o755 if is_executable(path) else 0o644
 
 

@@ -165,7 +165,7 @@ def test_peoples_files_outlast_install_start_update_leave_and_removal(
         files = packing.read_folder(old, without=("__pycache__", MARK, program.name))
         files[f"{package}/_version.py"] = b"__version__ = '90.0.0'"
         (newer := tmp_path / "newer").write_bytes(packing.one_file(files, "linux-any", "90.0.0", 1))
-        strangers.fill(old, ("", "bin", "lib", package))
+        strangers.fill(old, ("", "bin", "python", package))
         strangers.fill(disk / SUBFOLDER, DATA_FOLDERS)
         run(program, "submit", "--type", "echo-sleep-test", "--set", "message=hello", "--wait")
 

@@ -81,10 +81,10 @@ def test_one_pasted_line_makes_a_server_without_python_render(
     assert {
         one for one in loaded if not one.startswith(str(program)) and not OF_EVERY_LINUX.search(one)
     } == set()
-    (python,) = program.glob("bin/python3.??")
+    (python,) = program.glob("python/bin/python3.??")
     asked = f"LD_LIBRARY_PATH=/cuda {python} -c \"import os; print(os.environ['LD_LIBRARY_PATH'])\""
     assert server.run(asked) == "/cuda\n", "Blender would load the node's libraries"
-    packages = {path.name.lower() for path in program.glob("lib/*/site-packages/*")}
+    packages = {path.name.lower() for path in program.glob("python/packages/*")}
     assert "aiohttp" in packages
     assert packages.isdisjoint({"pytest", "bpy", "numpy", "pip", "mypy"})
     assert not [*program.rglob("direct_url.json")]

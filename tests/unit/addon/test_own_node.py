@@ -24,7 +24,7 @@ from flamenco_p2p.worker.programs import blender_candidates
 pytestmark = [pytest.mark.on_windows, pytest.mark.linux]
 
 START = "Render Farm.app/Contents/MacOS/flamenco-p2p"
-PACKAGE = "Render Farm.app/Contents/Resources/packages/flamenco_p2p"
+PACKAGE = "Render Farm.app/Contents/Resources/python/packages/flamenco_p2p"
 COMMITTED = f"{PACKAGE}/committed.txt"
 # It has the real installer, and notes other calls. As a node, it ends at once with its environment.
 PROGRAM = """#!/bin/sh

@@ -17,7 +17,7 @@ from flamenco_p2p.cli.errors import EXIT_WRONG_INPUT
 from flamenco_p2p.cli.hints import data_dir_in
 from flamenco_p2p.cli.output import print_line, print_note
 from flamenco_p2p.common.errors import Conflict, FarmError, Refused
-from flamenco_p2p.common.machine.program_folder import LINUX_START
+from flamenco_p2p.common.machine.program_folder import LINUX_START, python_in
 from flamenco_p2p.common.text import join_names
 from flamenco_p2p.data_folder import NODE_FILE, default_folder
 from flamenco_p2p.distribution import service
@@ -78,7 +78,7 @@ def _install() -> tuple[list[str], Path]:
     except NewerInstalled as newer:
         print_note(f"{newer.problem} It stays.")
     # The user cannot save bytecode there, and would compile all modules at each start.
-    python = next(PROGRAM.glob("bin/python3*[0-9]"))
+    python = python_in(PROGRAM)
     output_of(str(python), "-I", "-m", "compileall", "-q", str(PROGRAM), limit_s=_COMPILE_LIMIT_S)
     return groups, service.link_command()
 

@@ -1,4 +1,8 @@
-"""Tells which version an unpacked program is and how it starts, and deletes it. All block."""
+"""The layout of an installed program: its Python, its version, and how it starts.
+
+On every system, the folder `python` has the Python, and `python/packages` has the program with its
+packages. All functions block.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,8 @@ COMMITTED_FILE = "committed.txt"
 PYTHON_FILE = "packages-for.txt"
 """In an update: the cache tag of the installed Python, or the folder of one that was brought."""
 LINUX_START = "bin/flamenco-p2p"
+PYTHON = "python"
+PACKAGES = f"{PYTHON}/packages"
 
 _STARTS = (
     LINUX_START,
@@ -24,13 +30,7 @@ _STARTS = (
     "flamenco-p2p/python/python.exe",
     "Render Farm.app/Contents/MacOS/flamenco-p2p",
 )
-_PACKAGES = (
-    "flamenco_p2p",  # an update from a neighbour has no Python
-    "lib/python*/site-packages/flamenco_p2p",
-    "python/packages/flamenco_p2p",
-    "flamenco-p2p/python/packages/flamenco_p2p",
-    "Render Farm.app/Contents/Resources/packages/flamenco_p2p",
-)
+_TOPS = ("", "flamenco-p2p", "Render Farm.app/Contents/Resources")  # the zips have a folder on top
 
 
 class Staging:
@@ -70,7 +70,14 @@ def delete_programs(folder: Path) -> bool:
 
 
 def package_in(folder: Path) -> Path | None:
-    return next((path for pattern in _PACKAGES for path in folder.glob(pattern)), None)
+    places = (folder, *(folder / top / PACKAGES for top in _TOPS))  # an update has only packages
+    return next(filter(Path.is_dir, (place / "flamenco_p2p" for place in places)), None)
+
+
+def python_in(folder: Path) -> Path | None:
+    """Return the executable of the Python in an unpacked download; None if there is none."""
+    patterns = (f"{PYTHON}/python.exe", f"{PYTHON}/bin/python3.[0-9][0-9]")
+    return next((path for pattern in patterns for path in folder.glob(pattern)), None)
 
 
 def download_version(download: Path) -> str:

@@ -1,3 +1,3 @@
 #!/bin/sh
-here=$(dirname "$(readlink -f "$0")")
-exec "$here/@PYTHON@" -I -m flamenco_p2p.cli "$@"
+script=$(readlink -f "$0")
+exec "${script%/bin/*}/python/bin/python@SERIES@" -I -m flamenco_p2p.cli "$@"

@@ -10,7 +10,7 @@ for python in "$resources/python/bin/python@SERIES@" \
     /Library/Frameworks/Python.framework/Versions/@SERIES@/bin/python@SERIES@ \
     /opt/homebrew/bin/python@SERIES@; do
     if [ -x "$python" ]; then
-        export PYTHONPATH="$resources/packages"
+        export PYTHONPATH="$resources/python/packages" # for a Python that is not the app's
         export PYTHONPYCACHEPREFIX="$HOME/Library/Caches/flamenco-p2p/python" # keeps the signature valid
         if [ $# = 0 ] && [ ! -t 0 ]; then
             # A click on an app that runs starts nothing. So the app ends, and the node stays.

@@ -16,6 +16,7 @@ from packaging.specifiers import SpecifierSet
 
 from flamenco_p2p.common.errors import Conflict, FarmError
 from flamenco_p2p.common.machine.own_folders import delete_tree
+from flamenco_p2p.common.machine.program_folder import python_in
 from flamenco_p2p.distribution.installer import install
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.software import Build
@@ -72,7 +73,7 @@ def _running_python(data_dir: Path) -> str:
 
 def _keep(python: Path, needed: SpecifierSet, data_dir: Path) -> str:
     """Install an unpacked Python if it starts and fits; return the name of its folder."""
-    program = updates.python_in(python)
+    program = python_in(python)
     version = ((program and output_of(str(program), "-I", "-c", _PRINT_VERSION)) or "").strip()
     if not version or not needed.contains(version):
         raise Conflict("Its Python does not start here, or has another version.")
@@ -83,4 +84,4 @@ def _keep(python: Path, needed: SpecifierSet, data_dir: Path) -> str:
 
 
 def _python_alone(folder: Path, arguments: Sequence[str]) -> tuple[list[str], dict[str, str]]:
-    return [str(updates.python_in(folder)), *arguments], dict(os.environ)
+    return [str(python_in(folder)), *arguments], dict(os.environ)

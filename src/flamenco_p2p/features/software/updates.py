@@ -33,7 +33,7 @@ from flamenco_p2p.bundled_files import (
 )
 from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.common.machine.own_folders import delete_tree, own_folders_in
-from flamenco_p2p.common.machine.program_folder import COMMITTED_FILE, version_in
+from flamenco_p2p.common.machine.program_folder import COMMITTED_FILE, python_in, version_in
 from flamenco_p2p.common.machine.program_folder import PYTHON_FILE as PYTHON_FILE
 from flamenco_p2p.common.versions import Rank, version_key
 from flamenco_p2p.data_folder import FORMAT
@@ -59,12 +59,6 @@ BROUGHT_PYTHON: Final = "python-"
 UPDATER: Final = 2
 """Rises when earlier versions cannot install this one. They then refuse it by its `formats`."""
 
-_PYTHONS: Final = (
-    "bin/python3.[0-9][0-9]",
-    "python/python.exe",
-    "Contents/Resources/python/bin/python3.[0-9][0-9]",
-)
-_PACKAGES_OF_AN_APP: Final = "Contents/Resources/packages"  # other Pythons find theirs themselves
 _INSTALLERS: Final = frozenset(("pip", "setuptools", "wheel"))
 _MARKS_OF_TOOLS: Final = ("pipx_metadata.json", "uv-receipt.toml")
 _NOT_OF_THE_BUILD: Final = ("/_version.py", f"/{COMMITTED_FILE}")
@@ -208,11 +202,6 @@ def brought_python(data_dir: Path, update: Path) -> Path | None:
     return data_dir / FOLDER / name if name.startswith(BROUGHT_PYTHON) else None
 
 
-def python_in(folder: Path) -> Path | None:
-    """Return the program of the Python that is laid out in a folder as in a download."""
-    return next((path for pattern in _PYTHONS for path in folder.glob(pattern)), None)
-
-
 def command_for(
     data_dir: Path, folder: Path | None, arguments: Sequence[str]
 ) -> tuple[list[str], dict[str, str]]:
@@ -223,8 +212,7 @@ def command_for(
     installed = installed_python()
     python, own_variables = [installed.executable, *installed.options], installed.variables
     if folder and (brought := brought_python(data_dir, folder)) and (found := python_in(brought)):
-        python = [with_this_console(str(found)), "-s"]
-        own_variables = {"PYTHONPATH": str(next(brought.glob(_PACKAGES_OF_AN_APP), ""))}
+        python, own_variables = [with_this_console(str(found)), "-s"], {}
     variables = {key: value for key, value in os.environ.items() if not key.startswith("PYTHON")}
     variables |= own_variables
     if paths := [*filter(None, (str(folder or ""), variables.pop("PYTHONPATH", "")))]:

@@ -55,7 +55,7 @@ def test_a_missing_system_is_reported(own_farm: Farm, download: Path) -> None:
 def test_a_download_is_passed_on_as_it_came_until_its_node_is_updated(
     own_farm: Farm, download: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    system, packages = giving.own_system(), "lib/python3.11/site-packages"
+    system, packages = giving.own_system(), "python/packages"
     (download / packing.download_name(system, __version__)).write_bytes(b"signed")
     assert own_farm.ask("GET", f"/get/{system}").says(200).body == b"signed"
     old = ("flamenco_p2p/gone.py", "flamenco_p2p-0.1.0.dist-info/METADATA")
