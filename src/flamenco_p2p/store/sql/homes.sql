@@ -38,9 +38,8 @@ CREATE TABLE lost_folders (
 ) WITHOUT ROWID, STRICT;
 
 -- name: other_names_table
--- Results that are at `path` instead of their `own_name`. This is no migration, as older versions can
--- ignore the table, and refuse an update that raises the file's version. `is_news`: the name was taken,
--- and people have yet to deal with that.
+-- Results that are at `path` instead of their `own_name`. `is_news`: the name was taken, and
+-- people have yet to deal with that.
 CREATE TABLE other_names (
     folder TEXT NOT NULL, own_name TEXT NOT NULL, path TEXT NOT NULL, job BLOB NOT NULL DEFAULT x'',
     is_news INTEGER NOT NULL DEFAULT 0, PRIMARY KEY (folder, own_name, path, job)

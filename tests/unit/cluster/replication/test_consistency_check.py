@@ -22,13 +22,11 @@ from flamenco_p2p.common.errors import TemporarilyUnavailable
 from flamenco_p2p.farm.events import StateHashAgreed
 from flamenco_p2p.raft import voter_selection
 from flamenco_p2p.store.reads.farm import ReaderLock
-from flamenco_p2p.store.tables import SCHEMA_HASH_BYTES
 from tests.unit.cluster.replicas import Member, Network, alone, job_id, up
 from tests.unit.store.in_memory_farm import hash_at
 from tests.unit.store.new_tables import create_farm_tables
 
-A, B, C = (bytes(SCHEMA_HASH_BYTES) + letter * 16 for letter in (b"a", b"b", b"c"))
-OTHER_SCHEMA = b"form" + b"x" * 16
+A, B, C = (letter * 16 for letter in (b"a", b"b", b"c"))
 
 
 @pytest.fixture(autouse=True)
@@ -285,8 +283,6 @@ def test_tables_that_cannot_be_opened_are_not_hashed(tmp_path: Path) -> None:
         ([B, C], A),
         ([A, B, B], A),
         ([B, B, B, A], B),
-        ([OTHER_SCHEMA] * 3, A),
-        ([OTHER_SCHEMA, OTHER_SCHEMA, B, B], B),
     ],
 )
 def test_the_reference_hash_is_that_of_the_majority_or_the_manager(
@@ -295,7 +291,7 @@ def test_the_reference_hash_is_that_of_the_majority_or_the_manager(
     assert reference_hash(A, others) == expected
 
 
-@given(st.lists(st.sampled_from([A, B, C, OTHER_SCHEMA])))
+@given(st.lists(st.sampled_from([A, B, C])))
 def test_the_hash_of_a_majority_is_always_the_reference(others: list[bytes]) -> None:
     if others.count(A) + 1 > len(others) / 2:
         assert reference_hash(A, others) == A
