@@ -211,6 +211,9 @@ class Layout:
         self.sent = {one.column: one for one in fields if one.group or one.role is Role.KEY}
         self.hashed = [one.column for one in fields if one.role is not Role.DERIVED]
         self.decoders = [(one.name, one.kind.decode) for one in fields if one.kind.decode]
+        columns = ", ".join(one.definition for one in fields)
+        key = f"PRIMARY KEY ({', '.join(self.key)})"
+        self.create = f"CREATE TABLE {self.table} ({columns}, {key}) WITHOUT ROWID, STRICT"
         self.by_key = " AND ".join(f"{column} = ?" for column in self.key)
         self.select = f"SELECT {', '.join(self.stored)} FROM {self.table} WHERE {self.by_key}"
         self.select_sent = f"SELECT {', '.join(self.sent)} FROM {self.table} WHERE {self.by_key}"
@@ -248,14 +251,9 @@ class Statement(NamedTuple):
 
 
 def insert_sql(shape: Layout, columns: Iterable[str], on_conflict: str = "ABORT") -> str:
-    """Return an INSERT statement with one parameter for each of these columns.
-
-    The statement spells out the defaults of all other columns, because the tables that released
-    versions have created lack most defaults.
-    """
-    values = dict.fromkeys(columns, "?")
-    values |= {name: one.default_sql for name, one in shape.stored.items() if name not in values}
-    names, marks = ", ".join(values), ", ".join(values.values())
+    """Return an INSERT statement with one parameter for each of these columns."""
+    columns = tuple(columns)
+    names, marks = ", ".join(columns), ", ".join("?" * len(columns))
     return f"INSERT OR {on_conflict} INTO {shape.table} ({names}) VALUES ({marks})"
 
 

@@ -1,6 +1,6 @@
 """Packs the changed rows of one part of a split farm, so that another part can merge them.
 
-A payload is a version byte, followed by a list of [table, rows] in msgpack.
+A payload is a byte with its format, followed by a list of [table, rows] in msgpack.
 Payloads must be applied in the order in which `collect_changes` yields them. An interrupted
 transfer starts over.
 
@@ -26,11 +26,11 @@ from flamenco_p2p.rules.cluster.row_merge import Row
 from flamenco_p2p.rules.lock import NewcomerRows, parse_access, record_of
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.fields import Clock, layout
+from flamenco_p2p.store.migrations import FORMAT
 from flamenco_p2p.store.schema import JOB_TABLES, MERGE_IN_PROGRESS, TABLES
 
 FARM, MERGE = queries("farm"), queries("merge")
 
-VERSION: Final = 2
 MAX_BYTES: Final = 200 * 1024
 COMPLETED_JOBS: Final = "whole_jobs"
 _COMPLETED_COLUMNS: Final = ("job_id", "n_total")
@@ -68,14 +68,14 @@ _decoder = msgspec.msgpack.Decoder(list[Section])
 
 
 def pack(sections: Iterable[tuple[str, list[Any]]]) -> bytes:
-    return bytes([VERSION]) + _encoder.encode(list(sections))
+    return bytes([FORMAT]) + _encoder.encode(list(sections))
 
 
 def unpack(payload: bytes) -> list[Section]:
     """Decode a merge payload into its sections of rows. Raises `InternalError` if it is damaged."""
     with suppress(msgspec.DecodeError):
         sections = _decoder.decode(payload[1:])
-        if payload[0] == VERSION and all(map(_fits_table, sections)):
+        if payload[0] == FORMAT and all(map(_fits_table, sections)):
             return sections
     raise InternalError("Rows of another branch of this farm are damaged.")
 

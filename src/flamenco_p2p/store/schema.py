@@ -74,7 +74,7 @@ CHOSEN: Kind[ChosenBlender | None] = f.json_text(ChosenBlender, None)
 NOTICE: Kind[Notice | None] = f.json_text(Notice, None)
 VERDICTS: Kind[Verdicts] = f.json_text(Verdicts, ())
 COMPLETION = f.json_text(Completion, Completion())
-NOTICES = f.json_text(tuple[Notice, ...], UNSET)
+NOTICES: Kind[tuple[Notice, ...] | UnsetType] = f.json_text(tuple[Notice, ...], UNSET)
 TAGS = Kind[frozenset[TagId]](
     "BLOB",
     b"",
@@ -480,7 +480,7 @@ JOB_TABLES: Final = frozenset(
 MERGE_IN_PROGRESS: Final = -1
 """The value of `Jobs.slices` while a job is arriving from another part of a split farm."""
 
-SCRIPT: Final = """
+_INDEXES_AND_META: Final = """
 -- Values of this node alone.
 CREATE TABLE meta (key TEXT PRIMARY KEY, value ANY) WITHOUT ROWID, STRICT;
 CREATE INDEX jobs_alive ON jobs (job_id)
@@ -507,4 +507,8 @@ CREATE INDEX attempts_with_reads
 CREATE INDEX jobs_by_version ON jobs (iif(shot = '', name, shot), version);
 CREATE INDEX removed_versions ON removed_jobs (shot, project, version) WHERE version > 0;
 """
-"""The SQL that completes new tables."""
+
+
+def creation_script() -> str:
+    """Return the SQL that creates all tables and indexes."""
+    return "".join(f"{f.layout(table).create};\n" for table in TABLES.values()) + _INDEXES_AND_META

@@ -5,18 +5,16 @@ import logging
 import sqlite3
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final
 
 import msgspec
 
-from flamenco_p2p.store import database, migrations
+from flamenco_p2p.store import database
 from flamenco_p2p.store.fields import layout
-from flamenco_p2p.store.schema import SCRIPT, TABLES
+from flamenco_p2p.store.migrations import FORMAT as FORMAT
+from flamenco_p2p.store.migrations import upgrade_tables
+from flamenco_p2p.store.schema import TABLES, creation_script
 
 log = logging.getLogger(__name__)
-
-FORMAT: Final = 19
-"""The format of the farm's tables, of decisions and of merge payloads."""
 
 ROWS_AT_ONCE = 200
 
@@ -35,22 +33,12 @@ def open_tables(path: Path) -> sqlite3.Connection:
         db.execute("BEGIN")
         stored = database.check_version(db, "farm", FORMAT)
         if not database.table_names(db):
-            _create_tables(db)
+            database.migrate(db, creation_script(), FORMAT)
         elif stored < FORMAT:
-            migrations.upgrade_tables(db)
-            db.execute(f"PRAGMA user_version = {FORMAT}")
+            upgrade_tables(db)
             log.info("farm database: now at version %d", FORMAT)
         db.execute("COMMIT")
     return db
-
-
-def _create_tables(db: sqlite3.Connection) -> None:
-    for name, table in TABLES.items():
-        shape = layout(table)
-        columns = ", ".join(one.definition for one in shape.stored.values())
-        key = f"PRIMARY KEY ({', '.join(shape.key)})"
-        db.execute(f"CREATE TABLE {name} ({columns}, {key}) WITHOUT ROWID, STRICT")
-    database.migrate(db, SCRIPT, FORMAT)
 
 
 def state_hash(db: sqlite3.Connection, pause: Callable[[], None] = lambda: None) -> bytes:

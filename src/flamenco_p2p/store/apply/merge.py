@@ -17,6 +17,7 @@ from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import TaskState
 from flamenco_p2p.farm.workers import Tag
 from flamenco_p2p.rules.cluster.row_merge import Row
+from flamenco_p2p.rules.jobs.task_roles import derive_role
 from flamenco_p2p.rules.journal import JOB_END_ACTIONS
 from flamenco_p2p.store.apply.jobs import drop_job
 from flamenco_p2p.store.apply.unit_of_work import UnitOfWork
@@ -192,6 +193,9 @@ class _Merge:
         insert, touch = insert_sql(shape, ("mod", "ready", *shape.sent)), update_sql(shape, ["mod"])
         for row in rows:
             job, key = self._work.job(row["job_id"]), _task_of(row)
+            if not row["role"]:  # A migration leaves this to the merge, as it sees only the row.
+                commands = self._db.execute(TASKS["commands"], key).fetchone() or ()
+                row["role"], row["frames"] = derive_role(job.type, row["name"], *commands)
             if (stored := self._db.execute(shape.select_sent, key).fetchone()) is not None:
                 current = dict(zip(shape.sent, stored, strict=True))
                 if (merged := shape.merge(current, row)) == current:

@@ -12,7 +12,7 @@ from flamenco_p2p.common.errors import ProgramTooOld
 from flamenco_p2p.farm.decisions import Envelope
 from flamenco_p2p.farm.ids import NodeId
 
-VERSION = 2
+VERSION = 3
 
 _encoder = msgspec.msgpack.Encoder()
 _decoder = msgspec.msgpack.Decoder(tuple[bytes, list[Envelope]])

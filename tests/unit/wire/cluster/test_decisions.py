@@ -208,9 +208,9 @@ def test_there_is_an_example_of_every_decision() -> None:
 
 
 def written_before() -> list[tuple[str, bytes]]:
-    """Return the golden lines as version 2 writes them: a node's id, then version 1's content."""
+    """Return the golden lines as entries: a node's id, then version 1's content."""
     node = b"\x92\xc4\x10" + NODE
-    return [(name, b"\x02" + node + data[1:]) for name, data in golden()]
+    return [(name, b"\x03" + node + data[1:]) for name, data in golden()]
 
 
 def test_decisions_are_written_as_before() -> None:
@@ -278,7 +278,7 @@ def test_every_batch_is_read_as_it_was_written(batch: list[d.Envelope]) -> None:
     assert decode_batch(encode_batch(NODE, batch)) == (NODE, batch)
 
 
-@pytest.mark.parametrize("version", [0, 3, 255])
+@pytest.mark.parametrize("version", [0, 4, 255])
 def test_a_batch_of_another_version_is_refused_with_a_message(version: int) -> None:
     payload = bytes([version]) + encode_batch(NODE, [envelope(EXAMPLES[0])])[1:]
     with pytest.raises(InternalError, match=r"newer version.*\.") as refusal:
