@@ -11,12 +11,13 @@ from pathlib import Path
 from typing import Any, Final
 
 from aiohttp import web
-from msgspec import UNSET, convert, to_builtins
+from msgspec import UNSET
 
 from flamenco_p2p.api.access import is_local_user
 from flamenco_p2p.api.request_context import FARM, Farm, read_record, request_id
 from flamenco_p2p.common.errors import Unknown
 from flamenco_p2p.farm.ids import RequestId
+from flamenco_p2p.farm.variables import ManagerVariable
 from flamenco_p2p.rules.queue.shares import excess_note
 from flamenco_p2p.rules.settings import flamenco_configuration
 from flamenco_p2p.rules.settings.farm_settings import SETTINGS, FarmSettings, setting_value
@@ -79,9 +80,7 @@ async def fetch_variables(farm: Farm) -> wire.VariablesList:
         wire.ShownVariable(
             name=variable.name,
             is_twoway=variable.is_twoway,
-            values=convert(
-                to_builtins(render_variable(variable).values), tuple[wire.VariableValue, ...]
-            ),
+            values=render_variable(variable).values,
             is_set=variable.name in names,
         )
         for variable in sorted(settings.now.variables, key=lambda variable: variable.name)
@@ -163,13 +162,9 @@ async def update_configuration_file(farm: Farm, body: dict[str, Any], key: Reque
     await settings.change(changes, key, reaffirmed=unchanged)
 
 
-async def get_variables(request: web.Request, farm: Farm) -> dict[str, wire.ManagerVariable]:
+async def get_variables(request: web.Request, farm: Farm) -> dict[str, ManagerVariable]:
     audience, platform = request.match_info["audience"], request.match_info["platform"]
-    visible = farm.manager.settings.variables.values_for(audience, platform)
-    return {
-        name: wire.ManagerVariable(value=variable.value, is_twoway=variable.is_twoway)
-        for name, variable in visible.items()
-    }
+    return dict(farm.manager.settings.variables.values_for(audience, platform))
 
 
 async def get_shared_storage(request: web.Request, farm: Farm) -> wire.SharedStorageLocation:

@@ -19,8 +19,9 @@ from flamenco_p2p.cli.target import node_options
 from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.common.text import decode_text, normalize_name
+from flamenco_p2p.farm.variables import VariableValue
 from flamenco_p2p.rules.queue.shares import excess_note
-from flamenco_p2p.wire.configuration import ShownSetting, ShownVariable, VariableValue
+from flamenco_p2p.wire.configuration import ShownSetting, ShownVariable
 
 BOOLEAN_WORDS: Final = {
     "true": True, "yes": True, "on": True, "false": False, "no": False, "off": False,

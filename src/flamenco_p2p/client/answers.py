@@ -1,4 +1,4 @@
-"""The answers that a worker gets. What Flamenco's manager lacks has a default."""
+"""Answers as a worker acts on them, also if they come from Flamenco's manager."""
 
 from typing import Any
 
@@ -9,11 +9,8 @@ from flamenco_p2p.farm.holds import HoldOrder
 from flamenco_p2p.farm.jobs import PassOrder
 from flamenco_p2p.farm.kept_scenes import SceneOrder
 from flamenco_p2p.wire.blender_versions import BlenderNeed
+from flamenco_p2p.wire.files.transferred_files import ContentName
 from flamenco_p2p.wire.tasks import BatchTask
-
-
-class RegisteredWorker(msgspec.Struct, frozen=True):
-    uuid: str
 
 
 class StateWanted(msgspec.Struct, frozen=True):
@@ -28,11 +25,6 @@ class Command(msgspec.Struct, frozen=True):
     name: str
     parameters: dict[str, Any] = {}
     total_step_count: int = 0
-
-
-class ContentName(msgspec.Struct, frozen=True):
-    sha: str
-    size: int
 
 
 class AssignedTask(msgspec.Struct, frozen=True):
@@ -60,14 +52,6 @@ class AssignedTask(msgspec.Struct, frozen=True):
     holds: HoldOrder | None = None
     raw_passes: PassOrder | None = None
     kept_scene: SceneOrder | None = None
-
-
-class MayKeepRunning(msgspec.Struct, frozen=True, rename="camel"):
-    """Whether the worker may continue its task. `reason`: a sentence if not."""
-
-    may_keep_running: bool
-    reason: str = ""
-    status_change_requested: bool = False
 
 
 class NothingToDo(msgspec.Struct, frozen=True):

@@ -11,9 +11,8 @@ from typing import Any, Final
 from msgspec import UNSET
 
 from flamenco_p2p import routes
-from flamenco_p2p.client import answers
-from flamenco_p2p.client.answers import AssignedTask, MayKeepRunning, NothingToDo, StateWanted
-from flamenco_p2p.client.base_client import BaseClient
+from flamenco_p2p.client.answers import AssignedTask, NothingToDo, StateWanted
+from flamenco_p2p.client.base_client import BaseClient, Reply
 from flamenco_p2p.client.connection import Answer
 from flamenco_p2p.client.errors import suppress_status
 from flamenco_p2p.clock import steady_s
@@ -22,7 +21,13 @@ from flamenco_p2p.farm.workers import Availability
 from flamenco_p2p.wire.blender_versions import InstalledBlender
 from flamenco_p2p.wire.files.artifacts import NewThumbnail, NewThumbnails
 from flamenco_p2p.wire.route import Query, Route
-from flamenco_p2p.wire.workers import AvailabilityReport, WorkerRegistration, WorkerSignOn
+from flamenco_p2p.wire.tasks import MayKeepRunning
+from flamenco_p2p.wire.workers import (
+    AvailabilityReport,
+    RegisteredWorker,
+    WorkerRegistration,
+    WorkerSignOn,
+)
 
 _HELD_ANSWER_S: Final = 1.0  # slower answers were delayed by the farm, whatever their headers say
 
@@ -42,13 +47,12 @@ class WorkerClient(BaseClient):
         secret: str,
         task_types: Sequence[str],
         idempotency_key: str,
-    ) -> answers.RegisteredWorker:
+    ) -> RegisteredWorker:
         """Register, once per key (a UUID). `platform` is `linux`, `windows` or `darwin`."""
         body = WorkerRegistration(
             name=name, platform=platform, secret=secret, supported_task_types=tuple(task_types)
         )
-        worker = await self.call(routes.REGISTER_WORKER, body=body, key=idempotency_key)
-        return answers.RegisteredWorker(worker.uuid)
+        return await self.call(routes.REGISTER_WORKER, body=body, key=idempotency_key)
 
     async def sign_on(
         self,
@@ -134,7 +138,7 @@ class WorkerClient(BaseClient):
         answer, held = await self._long_poll(
             routes.MAY_WORKER_RUN, task, wait_s=wait_s, query=query
         )
-        return answer.read_as(MayKeepRunning), held
+        return Reply(routes.MAY_WORKER_RUN, answer).record, held
 
     async def task_update(self, task: str, update: bytes) -> None:
         """Send a report on a task. `update`: the JSON body."""

@@ -3,6 +3,7 @@
 from typing import Annotated, Final
 
 from flamenco_p2p.farm.lock import Role
+from flamenco_p2p.farm.variables import ManagerVariable
 from flamenco_p2p.wire import configuration, farm_info, machines, route, workers
 from flamenco_p2p.wire.route import MAX_LIMIT, JsonObject, Only, Route, Routing, SchemaName
 
@@ -22,7 +23,7 @@ Blenders = Annotated[
     SchemaName("BlenderPathFindResult", "The Blenders found on a machine."),
 ]
 Variables = Annotated[
-    dict[str, configuration.ManagerVariable], SchemaName("ManagerVariables", "Variables by name.")
+    dict[str, ManagerVariable], SchemaName("ManagerVariables", "Variables by name.")
 ]
 
 # fmt: off

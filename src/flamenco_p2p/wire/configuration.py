@@ -5,6 +5,8 @@ from typing import Any
 
 from msgspec import UNSET, Struct, UnsetType
 
+from flamenco_p2p.farm.variables import VariableValue
+
 
 class ManagerConfiguration(Struct, frozen=True, kw_only=True, rename="camel"):
     """The folder for jobs. `is_first_run`: whether the farm still needs a setup; it never does."""
@@ -64,13 +66,6 @@ class SharedStorageLocation(Struct, frozen=True, kw_only=True, rename="camel"):
     shaman_enabled: bool
 
 
-class ManagerVariable(Struct, frozen=True, kw_only=True):
-    """The value of a variable for one audience on one platform."""
-
-    value: str
-    is_twoway: bool
-
-
 class ShownSetting(Struct, frozen=True, kw_only=True):
     """A setting of the whole farm, with its present value and its default.
 
@@ -93,15 +88,6 @@ class SettingsList(Struct, frozen=True, kw_only=True):
     """All settings of the farm."""
 
     settings: tuple[ShownSetting, ...]
-
-
-class VariableValue(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The value of a variable for one `platform` or several `platforms`, and for one `audience`."""
-
-    value: str
-    platform: str = ""
-    platforms: tuple[str, ...] = ()
-    audience: str = ""
 
 
 class ShownVariable(Struct, frozen=True, kw_only=True):

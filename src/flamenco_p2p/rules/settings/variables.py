@@ -11,12 +11,13 @@ farm's variables override `DEFAULT_VARIABLES`, and nothing overrides `{jobs}`, w
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Final, Literal, NamedTuple
+from typing import Final
 
 import msgspec
 from msgspec import Struct
 
 from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.farm import variables as records
 from flamenco_p2p.rules.settings.validation import InvalidSetting, check_text
 
 AUDIENCES: Final = ("workers", "users")
@@ -79,13 +80,6 @@ DEFAULT_VARIABLES: Final = (
 )
 
 
-class VisibleVariable(NamedTuple):
-    """The value of a variable for one audience on one platform."""
-
-    value: str
-    is_twoway: bool
-
-
 class VariableTable:
     """Replaces the farm's variables in texts, and converts paths between platforms.
 
@@ -98,9 +92,9 @@ class VariableTable:
         self._names = frozenset(by_name)
         self._manager_platform = manager_platform
         # This caches `values_for`, by audience and platform.
-        self._visible: dict[tuple[str, str], dict[str, VisibleVariable]] = {}
+        self._visible: dict[tuple[str, str], dict[str, records.ManagerVariable]] = {}
 
-    def values_for(self, audience: str, platform: str) -> Mapping[str, VisibleVariable]:
+    def values_for(self, audience: str, platform: str) -> Mapping[str, records.ManagerVariable]:
         """Return the variables that have a value for an audience on a platform, by name.
 
         Folders have no trailing separator.
@@ -113,7 +107,7 @@ class VariableTable:
             if value is not None and variable.is_twoway:
                 value = value.rstrip(_SEPARATORS) or value[0]
             if value is not None:
-                visible[variable.name] = VisibleVariable(value, variable.is_twoway)
+                visible[variable.name] = records.ManagerVariable(value, variable.is_twoway)
         return visible
 
     def expand(self, text: str, *, platform: str, audience: str = "workers") -> str:
@@ -316,15 +310,8 @@ def _lies_in(text: str, folder: str, platform: str, *, ignore_case: bool) -> boo
     return is_prefix and text[len(start) : len(start) + 1] in ("", "/")
 
 
-class VariableValueJson(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    value: str
-    platform: str = ""
-    platforms: tuple[str, ...] = ()
-    audience: Literal["", "all", "workers", "users"] = ""
-
-
 class VariableJson(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    values: tuple[VariableValueJson, ...]
+    values: tuple[records.VariableValue, ...]
     is_twoway: bool = False
 
 
@@ -348,6 +335,11 @@ def parse_variable(name: str, value: object) -> Variable:
     values = []
     for one in parsed.values:
         check_text(one.value, f"A value of the variable “{name}”")
+        if one.audience not in ("", ALL, "workers", "users"):
+            raise InvalidSetting(
+                f"The variable “{name}” is invalid: a value has an unknown `audience`.",
+                remedy="Use workers, users or all.",
+            )
         platforms = one.platforms or (one.platform,)
         if bool(one.platform) == bool(one.platforms) or not all(platforms):
             raise InvalidSetting(
@@ -362,11 +354,11 @@ def parse_variable(name: str, value: object) -> Variable:
 
 def render_variable(variable: Variable) -> VariableJson:
     values = tuple(
-        VariableValueJson(
+        records.VariableValue(
             value=one.value,
             platform=one.platforms[0] if len(one.platforms) == 1 else "",
             platforms=one.platforms if len(one.platforms) > 1 else (),
-            audience=one.audience if one.audience in ("workers", "users") else "all",  # type: ignore[arg-type]
+            audience=one.audience if one.audience in ("workers", "users") else "all",
         )
         for one in variable.values
     )

@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from typing import Final
 
-from flamenco_p2p.client.answers import AssignedTask, MayKeepRunning
+from flamenco_p2p.client.answers import AssignedTask
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.common.errors import FarmError
@@ -20,6 +20,7 @@ from flamenco_p2p.rules.frames.image_slices import image_part
 from flamenco_p2p.rules.jobs.worker_commands import PROBE_PARAMETER
 from flamenco_p2p.system import hardware, resources
 from flamenco_p2p.system.background import background
+from flamenco_p2p.wire.tasks import MayKeepRunning
 from flamenco_p2p.worker import state_machine
 from flamenco_p2p.worker.blender.devices import uses_card
 from flamenco_p2p.worker.blender.shared_card import SharedCard

@@ -6,13 +6,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from flamenco_p2p.farm.variables import ManagerVariable
 from flamenco_p2p.rules.settings.variables import (
     DEFAULT_VARIABLES,
     InvalidVariable,
     Variable,
     VariableTable,
     VariableValue,
-    VisibleVariable,
     platform_path,
 )
 from tests.support.sweeps import FEWER_EXAMPLES
@@ -170,9 +170,9 @@ def test_each_audience_has_its_own_values() -> None:
         ),
     )
     farm = VariableTable([variable], manager_platform="linux")
-    assert farm.values_for("workers", "linux") == {"store": VisibleVariable("/workers", True)}
-    assert farm.values_for("users", "linux") == {"store": VisibleVariable("/late", True)}
-    assert farm.values_for("users", "darwin") == {"store": VisibleVariable("/all", True)}
+    assert farm.values_for("workers", "linux") == {"store": ManagerVariable("/workers", True)}
+    assert farm.values_for("users", "linux") == {"store": ManagerVariable("/late", True)}
+    assert farm.values_for("users", "darwin") == {"store": ManagerVariable("/all", True)}
     assert farm.values_for("nobody", "linux") == {}
 
 

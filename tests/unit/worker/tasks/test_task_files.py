@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from flamenco_p2p import clock
-from flamenco_p2p.client.answers import AssignedTask, Command, ContentName
+from flamenco_p2p.client.answers import AssignedTask, Command
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.common.errors import FarmError, Refused, TemporarilyUnavailable
 from flamenco_p2p.common.notices import said
@@ -25,6 +25,7 @@ from flamenco_p2p.rules.released_sentences import read_return_cause
 from flamenco_p2p.system import drives
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
 from flamenco_p2p.transfers.shared_storage import NotShared
+from flamenco_p2p.wire.files.transferred_files import ContentName
 from flamenco_p2p.wire.json import encode
 from flamenco_p2p.wire.tasks import parse_task_update
 from flamenco_p2p.worker.process import ProcessRegistry
@@ -99,7 +100,7 @@ async def last_update(
         format_task_id(TaskKey(job, 1)), format_id(job), "render",
         [Command("exec", {"exe": "sh", "args": ["-c", script, *more]})],
         attempt=format_id(clock.fresh_attempt_id()),
-        checkout=None if is_shared else ContentName(*MANIFEST),
+        checkout=None if is_shared else ContentName(sha=MANIFEST.sha, size=MANIFEST.size),
     )  # fmt: skip
     client = WorkerClient(farm.url)
     async with client, Outbox(folder / "outbox.sqlite", client.task_update) as outbox:
