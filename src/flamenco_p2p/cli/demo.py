@@ -26,7 +26,7 @@ from flamenco_p2p.cli.jobs.progress import Display, JobProgress, display
 from flamenco_p2p.cli.jobs.watch import follow, wait_until_midway
 from flamenco_p2p.cli.output import duration, print_json, print_line, print_note
 from flamenco_p2p.cli.status_line import StatusLine
-from flamenco_p2p.cli.submission import Terminal
+from flamenco_p2p.cli.submitter import Terminal
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError, InternalError, Refused

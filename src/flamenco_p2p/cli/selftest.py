@@ -35,7 +35,7 @@ from flamenco_p2p.cli.selftest_report import (
     render_report,
 )
 from flamenco_p2p.cli.status_line import StatusLine
-from flamenco_p2p.cli.submission import Terminal
+from flamenco_p2p.cli.submitter import Terminal
 from flamenco_p2p.cli.target import TargetNode, data_dir_option, target_node
 from flamenco_p2p.common.errors import FarmError, InternalError, name_error
 from flamenco_p2p.common.text import count_noun, is_or_has

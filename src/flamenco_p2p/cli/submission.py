@@ -1,24 +1,15 @@
-"""`flamenco-p2p submit`: submits a job, and shows its progress with `--wait`."""
+"""`flamenco-p2p submit`: its options, and the choice between one job and a set."""
 
 import asyncio
-import itertools
 import math
 import os
-import signal
-from collections.abc import Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import click
-from msgspec import UNSET, structs, to_builtins
 
-from flamenco_p2p import clock, routes
-from flamenco_p2p.cli.farm_requests import call_node
-from flamenco_p2p.cli.hints import typed_command
-from flamenco_p2p.cli.interrupts import EXIT_INTERRUPTED
-from flamenco_p2p.cli.jobs.progress import JobProgress, display
 from flamenco_p2p.cli.options import (
     OptionGroupsCommand,
     PathOnAnyDrive,
@@ -26,13 +17,7 @@ from flamenco_p2p.cli.options import (
     condition_options,
 )
 from flamenco_p2p.cli.output import (
-    can_ask,
-    count_text,
-    duration,
-    escape_controls,
-    print_json,
     print_line,
-    print_note,
 )
 from flamenco_p2p.cli.set_submission import (
     finish_check,
@@ -41,45 +26,21 @@ from flamenco_p2p.cli.set_submission import (
     report_set,
     without_repetition,
 )
-from flamenco_p2p.cli.status_line import StatusLine
-from flamenco_p2p.cli.summary import folder_lines, folder_of, notice_lines, why_waiting
-from flamenco_p2p.cli.target import TargetNode, node_options, target_node
-from flamenco_p2p.client.base_client import AnyJson, as_record
-from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.common.errors import FarmError, Refused
-from flamenco_p2p.common.jobs.new_job import DEFAULT_JOB_TYPE, SCRIPT_JOB_TYPE, default_output_root
-from flamenco_p2p.common.units import format_duration, parse_duration, size_text
-from flamenco_p2p.farm.error_groups import single_error
-from flamenco_p2p.farm.ids import short_id
-from flamenco_p2p.farm.job_views import Topic
+from flamenco_p2p.cli.submission_report import report_job
+from flamenco_p2p.cli.submitter import Terminal
+from flamenco_p2p.cli.target import node_options, target_node
+from flamenco_p2p.common.errors import Refused
+from flamenco_p2p.common.jobs.new_job import DEFAULT_JOB_TYPE
+from flamenco_p2p.common.units import format_duration, parse_duration
 from flamenco_p2p.library import job_builder
-from flamenco_p2p.library.lookup import TypedConditions, title
-from flamenco_p2p.library.members import Members
+from flamenco_p2p.library.lookup import TypedConditions
 from flamenco_p2p.library.set_submission import (
-    override_paths_in,
-    plan,
-    preflight_each_scene,
-    shown_in,
     submit_each,
 )
 from flamenco_p2p.library.shot_files import names_many
-from flamenco_p2p.library.submission import Submitted, Submitter, with_local_paths
-from flamenco_p2p.library.target import local_node_token
-from flamenco_p2p.library.views import view_of, whole_view
-from flamenco_p2p.rules.files.transfer_mode import IMAGE_REASON
 from flamenco_p2p.rules.frames.frame_ranges import format_frames, parse_frames
 from flamenco_p2p.rules.frames.overrides import parse_overrides
-from flamenco_p2p.rules.jobs.status import SCHEDULABLE
-from flamenco_p2p.submit.artist_blender import find_profile
 from flamenco_p2p.submit.job_settings import IDLE_S
-from flamenco_p2p.submit.problems import MISSING_FILES, for_job_type
-from flamenco_p2p.system.background import background
-from flamenco_p2p.wire.jobs import Job
-from flamenco_p2p.wire.submissions import PreflightWanted, Problem, Submission
-from flamenco_p2p.worker.own_blenders import own_blenders
-
-_SHOW_READING_AFTER_S: Final = 3.0
-MAX_PROBLEMS_SHOWN: Final = 10
 
 
 class _OutputFolder(PathOnAnyDrive):
@@ -361,20 +322,8 @@ def submit(
         report_set(terminal.target, done, wait=wait, as_json=as_json)
     elif done.current and not as_json:
         print_line(f"The result is in {submitted.folder}")
-    elif wait:
-        _wait_until_finished(terminal, submitted)
-    elif as_json:
-        print_json(with_local_paths(submitted.job, submitted.output))
     else:
-        asyncio.run(_print_confirmation(terminal.target, submitted, wait=False))
-        _follow_deadline(terminal, submitted.job)
-
-
-def _follow_deadline(terminal: Terminal, job: Job) -> None:
-    if job.summary.deadline:
-        from flamenco_p2p.cli.jobs.deadlines import follow_up
-
-        follow_up(job, can_ask=terminal.can_ask)
+        report_job(terminal, submitted, wait=wait)
 
 
 def _parse_idle_limit(text: str) -> float:
@@ -394,219 +343,3 @@ def _parse_assignments(assignments: tuple[str, ...]) -> dict[str, str]:
             )
         settings[key.strip()] = value
     return settings
-
-
-class Terminal(Submitter):
-    """Submits a job for a person. `quiet`: for `--json`; it asks nothing, and only warns."""
-
-    missing_ok_hint = "add --missing-ok"
-
-    def __init__(self, target: TargetNode, *, quiet: bool) -> None:
-        super().__init__(target)
-        self.quiet = quiet
-        self.can_ask = can_ask(quiet=quiet)
-        self.status = StatusLine(quiet=quiet)
-        typed_command()  # notes need it in the event loop, where its first call would block
-
-    async def check(self, request: job_builder.JobRequest) -> bool:
-        """Print what a .blend needs, and its problems; return whether it could be rendered."""
-        from flamenco_p2p.library.versions import compare_with_earlier
-
-        if (scene := await job_builder.checked_scene(request)) is None:
-            raise Refused("There is nothing to check.", remedy="Give a .blend file.")
-        self.can_ask = False
-        planned = await plan(self, request) if request.each else []
-        requests = [one.request for one in planned] or [request]
-        is_refused = False
-        after = await self.awaited_jobs(request)
-        programs = await own_blenders(self.target.data_dir)
-        try:
-            blender = job_builder.require_blender(request, scene, programs).argv
-        except Refused as refusal:  # its files can be checked without Blender
-            self.warn(str(refusal))
-            blender = ()
-        has_node = self.target.manager or await asyncio.to_thread(local_node_token, self.target)
-        if blender and has_node and not request.each:
-            try:
-                planned = await plan(self, request)  # without a node, files are still checked
-            except Refused as refusal:
-                self.warn(str(refusal))
-                is_refused = True
-        profile = await find_profile(blender, scene.path, scene.saved_by)
-        output = request.settings.get("render_output_root") or default_output_root(scene.path)
-        wanted = PreflightWanted(
-            blendfile=str(scene.path),
-            way=request.checked_way,
-            scene=request.settings.get("scene", ""),
-            output="" if request.scene_output else await asyncio.to_thread(os.path.abspath, output),
-            profile=await self.with_consent(profile, wanted=request.with_addons),
-            whole_folders=request.whole_folders,
-            after=after,
-            renders=request.job_type != SCRIPT_JOB_TYPE,
-            overridden=tuple(request.overrides),
-            shown=shown_in(requests),
-            override_paths=override_paths_in(requests, scene.path),
-        )
-        with closing(self.status), single_error():
-            async with background(self._show_search()):
-                result = await preflight_each_scene(self.target, wanted, planned)
-        problems = tuple(for_job_type(result.problems, request.job_type))
-        why = result.why if request.checked_way == request.way else IMAGE_REASON
-        result = structs.replace(result, problems=problems, why=why)
-        versions = await compare_with_earlier(self, planned)
-        for _, error in versions.failed:
-            self.warn(str(error))
-        if self.quiet:
-            print_json(
-                to_builtins(result) | ({"changes": versions.changes} if versions.changes else {})
-            )
-        else:
-            self.show_problems(result.problems, len(result.problems))
-            files = f"{count_text(result.files, 'file')}, {size_text(result.size_bytes)}"
-            print_line(f"{files}, saved by Blender {result.saved_by}. {result.why}")
-        accepted = MISSING_FILES if request.missing_ok else ()
-        is_refused |= bool(versions.failed)
-        return not is_refused and all(one.kind in accepted for one in result.problems if one.blocks)
-
-    async def _show_search(self) -> None:
-        for seconds in itertools.count(1):
-            await asyncio.sleep(1)
-            self.status.show(f"Searching for the scene's files: {duration(seconds)}")
-
-    def ask(self, question: str, *, default: bool = False, abort: bool = False) -> bool | None:
-        if not self.can_ask:
-            return None
-        self.status.close()
-        # The event loop's handler of Ctrl+C would not interrupt the question.
-        before = signal.signal(signal.SIGINT, signal.default_int_handler)
-        try:
-            return click.confirm(escape_controls(question), default, abort, err=True)
-        finally:
-            signal.signal(signal.SIGINT, before)
-
-    def warn(self, text: str) -> None:
-        self.status.close()
-        print_note(text)
-
-    def inform(self, text: str) -> None:
-        if not self.quiet:
-            self.warn(text)
-
-    def show_problems(self, problems: Sequence[Problem], most: int = MAX_PROBLEMS_SHOWN) -> None:
-        for one in sorted(problems, key=lambda problem: not problem.blocks)[:most]:
-            self.inform(f"{'!' if one.blocks else '·'} {one.sentence} {one.remedy}".rstrip())
-        if len(problems) > most:
-            self.inform(f"· {len(problems) - most} more; `--check` shows all.")
-
-    def show_count(self, text: str) -> None:
-        self.inform(text)
-
-    def show_step(self, text: str) -> None:
-        self.status.show(text)
-
-    def show_missing_accepted(self) -> None:
-        self.warn("Files are missing. Blender renders without them, so the job is submitted.")
-
-    def show_reading(self, seconds: float) -> None:
-        if seconds >= _SHOW_READING_AFTER_S:
-            self.status.show(f"Blender is reading the file: {duration(seconds)}")
-
-    def show_progress(self, submission: Submission) -> None:
-        self.status.show(_progress_line(submission))
-
-
-def _progress_line(submission: Submission) -> str:
-    if submission.notice is not UNSET:
-        return submission.notice
-    match submission.state:
-        case "looking":
-            return "Searching for the scene's files …"
-        case "storing":
-            left_s = submission.eta_s
-            remaining = f", about {duration(left_s)} left" if left_s is not UNSET else ""
-            speed = f" · {size_text(submission.bytes_per_s)}/s" if submission.bytes_per_s else ""
-            return (
-                f"Copying {submission.files_done} of {submission.files_total} files · "
-                f"{size_text(submission.bytes_done)} of {size_text(submission.bytes_total)}"
-                f"{speed}{remaining}"
-            )
-        case "submitting":
-            return "Submitting the job …"
-        case "done":
-            return "Submitted."
-        case "failed" | "aborted":
-            return "Not submitted."
-
-
-async def _print_confirmation(target: TargetNode, submitted: Submitted, *, wait: bool) -> None:
-    job = submitted.job
-    print_note(f"{title(job)} is submitted: job {job.id}. {submitted.transfer_reason}".rstrip())
-    results = "files" if job.type == SCRIPT_JOB_TYPE else "frames"
-    if job.storage and job.storage.files and not job.storage.files.home and not wait:
-        print_note(f"Download its {results} with `flamenco-p2p fetch {short_id(job.id)} FOLDER`.")
-    elif submitted.folder:
-        is_video = as_record(job.settings, AnyJson).get("video_folder")
-        print_note(f"{'Results' if is_video else results.title()} go to {submitted.folder}")
-    with suppress(FarmError):  # this is only a note
-        async with target.connect() as farm:
-            if before := (await farm.call(routes.FETCH_MACHINE_TIME, job.id)).before:
-                took = duration(before.seconds)
-                name = title(await farm.call(routes.FETCH_JOB, before.job_id))
-                last = f"The last completed job of this kind from this path, “{name}”,"
-                print_note(f"{last} took {took} of machine time, with its own settings.")
-    if not wait:  # else the progress shows it
-        for line in notice_lines(job.id, view_of(job), Topic.SPEED_UP):
-            print_note(line)
-        async with target.connect() as farm:
-            if job.status == "queued" and (why := await why_waiting(farm, job.id)):
-                print_note(why)
-
-
-def _wait_until_finished(terminal: Terminal, submitted: Submitted) -> None:
-    """Show the job's progress until its results are delivered; exit with 1 unless it completes."""
-    from flamenco_p2p.cli.jobs.watch import follow_until_delivered  # while the job starts
-
-    job = JobProgress(submitted.job.id, submitted.job.name)
-    members = Members([terminal.target], math.inf)
-    started_s = clock.steady_s()
-    try:
-        if not terminal.quiet:
-            asyncio.run(_print_confirmation(terminal.target, submitted, wait=True))
-            _follow_deadline(terminal, submitted.job)
-        with display(quiet=terminal.quiet) as screen:
-            asyncio.run(follow_until_delivered(members, job, submitted.output, screen))
-    except KeyboardInterrupt:
-        if not job.is_finished:
-            does = "continues" if job.status in SCHEDULABLE else "stays as it is"
-            print_note(f"The job {does}. Cancel it with `flamenco-p2p cancel {short_id(job.id)}`.")
-        click.get_current_context().exit(EXIT_INTERRUPTED)
-    node = members.current  # the first one may be gone by now
-    if terminal.quiet:  # a deleted job is printed as it was submitted
-        listed = (one for one in call_node(node, FarmClient.jobs) if one.id == job.id)
-        print_json(with_local_paths(next(listed, submitted.job), submitted.output))
-    else:
-        _print_outcome(node, submitted, job, duration(clock.steady_s() - started_s))
-    if job.status != "completed":
-        click.get_current_context().exit(1)
-
-
-def _print_outcome(node: TargetNode, submitted: Submitted, job: JobProgress, took: str) -> None:
-    from flamenco_p2p.library.results import result_folder  # as `follow_until_delivered`
-
-    text = f"{job.title} is {job.status} after {took}."
-    if job.status == "failed":
-        text = f"{job.title} has failed after {took}: {job.progress}."
-        text += f" Its log: flamenco-p2p log {short_id(job.id)}"
-    elif job.status == "completed" and (folder := submitted.folder):
-        if submitted.output:
-            with suppress(FarmError):
-                folder = call_node(node, result_folder, job.id, submitted.output, folder)
-        text += f" The result is in {folder}"
-    print_line(text)
-    if job.status in ("completed", "failed"):
-        with suppress(FarmError):  # these are only remarks
-            for line in notice_lines(job.id, call_node(node, whole_view, submitted.job)):
-                print_note(line)
-            contents = call_node(node, folder_of, job.id)
-            for line in folder_lines(contents) if contents.retouched or contents.set_aside else ():
-                print_note(line)

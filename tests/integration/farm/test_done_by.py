@@ -8,7 +8,7 @@ import pytest
 from PIL import Image
 
 import flamenco_p2p
-from flamenco_p2p.cli import submission
+from flamenco_p2p.cli import submitter
 from flamenco_p2p.rules.queue import sample_search
 from flamenco_p2p.system.resources import IdleCores
 from tests.integration.farm.studio import NO_VIDEO, patiently, save_scenes, studio_in
@@ -47,7 +47,7 @@ def test_the_artist_compares_two_frames_and_accepts_in_the_terminal(
     scene, out = tmp_path / "shot.blend", tmp_path / "out"
     save_scenes({scene: SLOW})
     monkeypatch.setattr(IdleCores, "measure", lambda _: 0)  # one Blender, with frames in order
-    monkeypatch.setattr(submission, "can_ask", lambda quiet: True)
+    monkeypatch.setattr(submitter, "can_ask", lambda quiet: True)
     monkeypatch.setattr(sample_search, "_SECTIONS", range(3, 4))
     with studio_in(tmp_path / "node", worker=True) as farm:
         refused = farm.run("submit", scene, "--done-by", "soon", expect=2)
@@ -72,7 +72,7 @@ def test_the_artist_compares_two_frames_and_accepts_in_the_terminal(
 def test_the_artist_is_asked_with_wait_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     scene = tmp_path / "shot.blend"
     save_scenes({scene: SLOW})
-    monkeypatch.setattr(submission, "can_ask", lambda quiet: True)
+    monkeypatch.setattr(submitter, "can_ask", lambda quiet: True)
     keep_the_first_offer(monkeypatch)
     with studio_in(tmp_path / "node", worker=True) as farm, ThreadPoolExecutor() as pool:
         options = ("--done-by", f"{MINUTES}m", "--wait", *NO_VIDEO)

@@ -8,7 +8,7 @@ import click
 import pytest
 from msgspec import Raw
 
-from flamenco_p2p.cli import submission as command
+from flamenco_p2p.cli import submitter as command
 from flamenco_p2p.cli.target import TargetNode
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.common.notices import warnings
