@@ -122,7 +122,7 @@ async def _remote_machine(app: web.Application, url: str, *, past: bool) -> wire
         ) as response:
             return msgspec.json.decode(await response.read(), type=wire.Machine)
     except aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError:
-        return None  # The node is off, or too old to have this route.
+        return None  # The node is off, or has another version.
 
 
 async def fetch_autostart(request: web.Request) -> Autostart:

@@ -62,7 +62,7 @@ _OUTDATED_BY: Final[dict[str, Collection[JobStatus]]] = {
 
 
 def state_text(job: Job) -> str:
-    """Return a job's state; its status if the node is too old to know it."""
+    """Return a job's state; its status if it is from Flamenco's manager."""
     if job.delete_requested_at:
         return "being deleted permanently"
     state = job.view.state if job.view else job.summary.state
@@ -102,7 +102,7 @@ def notice_lines(id_: str, view: JobView, *topics: Topic) -> list[str]:
 
 
 async def folder_of(farm: FarmClient, /, job_id: str, **query: int) -> FolderContents:
-    """Return what a job's folder has; nothing if the node cannot tell, or is too old."""
+    """Return what a job's folder has; nothing if the node cannot tell."""
     with suppress(FarmSaid):
         return await farm.call(routes.FETCH_JOB_FOLDER, job_id, query=query)
     return FolderContents()
@@ -167,7 +167,7 @@ class StateFilter:
 
 
 def state_of(worker: WorkerSummary) -> str:
-    """Return a machine's state; older nodes only tell the status of its worker."""
+    """Return a machine's state; plain lists only have the status of its worker."""
     return str(worker.presence.state if worker.presence else worker.status)
 
 

@@ -410,13 +410,8 @@ def schedule(
 
 
 def _explain_schedule(schedule: WorkerSleepSchedule) -> str:
-    """Describe a schedule and its present effect; "" if the manager is too old to know."""
-    try:
-        meaning = call(routes.PREVIEW_SLEEP_SCHEDULE, body=schedule)
-    except FarmSaid as error:
-        if error.answered in (HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED):
-            return ""
-        raise
+    """Describe a schedule and its present effect."""
+    meaning = call(routes.PREVIEW_SLEEP_SCHEDULE, body=schedule)
     now = f" By the schedule alone: {meaning.now}" if schedule.is_active else ""
     return meaning.words + now
 

@@ -58,11 +58,10 @@ class suppress_status(AbstractContextManager[None, bool]):  # noqa: N801 -- as `
 def optional_request(consequence: str, say: Callable[[str], None]) -> Iterator[None]:
     """Report the failure of a request that the caller can do without, and continue.
 
-    A node that is too old to have the route is no failure. `consequence`: a sentence for people.
+    `consequence`: a sentence for people.
     """
     try:
-        with suppress_status(404, 405):
-            yield
+        yield
     except FarmError as error:
         say(f"{consequence} {error}")
 

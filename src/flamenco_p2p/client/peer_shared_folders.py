@@ -10,7 +10,7 @@ from flamenco_p2p.wire.files.peers import parse_view
 async def ask_for_view(session: PeerSession, url: str, name: str) -> FolderView | None:
     """Return what a member sees in a shared folder; None if it does not have it.
 
-    Members of older versions do not know the question. Raises `FarmError`.
+    Raises `FarmError`.
     """
     with suppress_status(404):
         return parse_view(await session.call(url, routes.VIEW_SHARED_FOLDER, query={"name": name}))

@@ -1,8 +1,7 @@
 """The farm's API for workers, with one method per route.
 
 Three calls are long polls: they send `Prefer: wait`, and the farm answers as soon as there is news.
-Flamenco's own manager answers at once. Every method raises `FarmUnreachable`, `FarmSaid` or
-`StrangeAnswer`.
+Every method raises `FarmUnreachable`, `FarmSaid` or `StrangeAnswer`.
 """
 
 from collections.abc import Sequence
@@ -92,15 +91,14 @@ class WorkerClient(BaseClient):
         return NothingToDo(held) if answer.status == 204 else answer.read_as(StateWanted)
 
     async def report_availability(self, availability: Availability) -> None:
-        """Report for whom this worker renders. Older managers give it all tasks nevertheless."""
+        """Report for whom this worker renders."""
         body = AvailabilityReport(
             takes=availability.takes,
             reason=availability.reason,
             person=availability.person,
             held=tuple(map(format_task_id, availability.held)),
         )
-        with suppress_status(404, 405):
-            await self.call(routes.REPORT_AVAILABILITY, body=body)
+        await self.call(routes.REPORT_AVAILABILITY, body=body)
 
     async def schedule_task(
         self, *, wait_s: int, running: Sequence[str] = ()
@@ -148,27 +146,15 @@ class WorkerClient(BaseClient):
         """Upload a preview picture of the task's output."""
         await self.call(routes.TASK_OUTPUT_PRODUCED, task, body=jpeg)
 
-    async def keep_still(self, task: str, digits: str, picture: bytes) -> None:
-        """Upload a frame's thumbnail. `digits`: the frame number in its file's name."""
-        headers = {"Content-Type": "image/webp" if picture.startswith(b"RIFF") else "image/jpeg"}
-        await self.call(routes.STORE_THUMBNAIL, task, digits, body=picture, headers=headers)
 
     async def keep_thumbnails(self, thumbnails: Sequence[NewThumbnail]) -> None:
-        if len(thumbnails) > 1:
-            body = NewThumbnails(thumbnails=[*thumbnails])
-            with suppress_status(404, 405):  # older managers take only single ones
-                await self.call(routes.STORE_THUMBNAILS, body=body)
-                return
-        for thumbnail in thumbnails:
-            await self.keep_still(thumbnail.task, thumbnail.digits, thumbnail.picture)
+        await self.call(routes.STORE_THUMBNAILS, body=NewThumbnails(thumbnails=[*thumbnails]))
 
     async def _further_task(
         self, route: Route[None, Any], task: str, query: Query
     ) -> AssignedTask | None:
-        with suppress_status(404):  # older managers give one task at a time
-            if (answer := (await self.send(route, task, query=query)).answer).status == 200:
-                return answer.read_as(AssignedTask)
-        return None
+        answer = (await self.send(route, task, query=query)).answer
+        return answer.read_as(AssignedTask) if answer.status == 200 else None
 
     async def _long_poll(
         self, route: Route[None, Any], *ids: str, wait_s: int, query: Query | None = None

@@ -71,14 +71,6 @@ class BlenderCosts(Struct, frozen=True, omit_defaults=True):
     reused_s: _Seconds = 0.0
 
 
-class JumpCost(Struct, frozen=True):
-    """What it has cost a Blender of a worker of 0.4.0 to leave out frames.
-
-    `frame_s`: for each of them, as simulations or scripts need it. `restart_s`: once for all.
-    """
-
-    frame_s: _Seconds
-    restart_s: _Seconds
 
 
 class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):

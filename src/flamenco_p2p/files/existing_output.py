@@ -62,7 +62,7 @@ def existing_output(
     if skips:
         for name in names if wanted.replace else ():
             writer.set_aside(folder / name)
-        return ExistingOutput(existing=names, others=names, keeps_others=True)
+        return ExistingOutput(existing=names, others=names)
     others = [name for name in drives.each(names) if not writer.is_farms(folder / name)]
     if not writes_there and (wanted.replace or not others):
         delivered = records.deliveries_in(folder)
@@ -70,7 +70,7 @@ def existing_output(
         of_jobs = _to_release(wanted, delivered) if by_node else delivered
         records.release(folder, unrecorded, of_jobs)
     retouched = [name for name in drives.each(others) if writer.place(folder / name).picture]
-    return ExistingOutput(existing=names, others=others, keeps_others=True, retouched=retouched)
+    return ExistingOutput(existing=names, others=others, retouched=retouched)
 
 
 def _unrecorded(

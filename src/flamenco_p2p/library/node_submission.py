@@ -19,6 +19,7 @@ from flamenco_p2p.common.jobs.following import Retry, follow_submission
 from flamenco_p2p.common.machine.node_search import read_token
 from flamenco_p2p.common.results.writer import Writer
 from flamenco_p2p.farm.ids import format_id
+from flamenco_p2p.files.protection import protect
 from flamenco_p2p.library.members import pauses_for
 from flamenco_p2p.library.target import TargetNode, local_node_token
 from flamenco_p2p.rules.files.file_names import InvalidPath
@@ -54,13 +55,8 @@ async def find_changed_frames(target: TargetNode, wanted: SubmissionWanted) -> C
         from flamenco_p2p.library import direct_submission
 
         return await direct_submission.find_changed_frames(target, wanted)
-    with suppress_status(404):
-        async with target.connect() as farm:
-            return await farm.call(routes.FIND_CHANGED_FRAMES, body=wanted, token=token)
-    raise Refused(
-        "This machine's node has an older version than this program.",
-        remedy="Start it again, after `flamenco-p2p stop`.",
-    )
+    async with target.connect() as farm:
+        return await farm.call(routes.FIND_CHANGED_FRAMES, body=wanted, token=token)
 
 
 async def find_existing_output(target: TargetNode, wanted: ExistingOutputWanted) -> ExistingOutput:
@@ -73,12 +69,13 @@ async def find_existing_output(target: TargetNode, wanted: ExistingOutputWanted)
 
         return await direct_submission.find_existing_output(target, wanted)
     except (FarmSaid, InvalidPath) as error:
-        if isinstance(error, FarmSaid) and error.answered not in (400, 404):
+        if isinstance(error, FarmSaid) and error.answered != Refused.status:
             raise
-        # The node is older, or only machines that write there themselves can use these names.
+        # Only machines that write there themselves can use these names.
         names = [*wanted.names, *wanted.passes]
-        is_too_old = isinstance(error, FarmSaid) and error.answered == 404
-        if wanted.replace and (is_too_old or not wanted.overwrites):
+        if wanted.replace and wanted.overwrites:
+            await protect([Path(wanted.folder, name) for name in names])
+        elif wanted.replace:
             await drives.run(wanted.folder, _set_aside, Path(wanted.folder), names)
         return ExistingOutput(existing=names, others=names)
 

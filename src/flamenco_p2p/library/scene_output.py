@@ -98,9 +98,6 @@ class OldFiles:
         if found.existing and not found.others and "overwrite" not in self._settings:
             # The job's type lacks that setting, so its results replace only what is released.
             await find_existing_output(target, structs.replace(wanted, replace=True))
-        if not found.keeps_others and (is_agreed or not found.others):
-            unseen = {*wanted.passes} - {*found.existing}  # older nodes ignore shared passes
-            await protect([folder / name for name in (*found.others, *sorted(unseen))])
         return sorted({folder / name for name in found.others})
 
     def to_set_aside(self, others: Sequence[Path]) -> list[Path]:

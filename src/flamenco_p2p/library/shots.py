@@ -290,11 +290,6 @@ class Shots:
         )  # fmt: skip
         shot.checked = wanted
         found = await run_preflight(await self._submitter.node(), wanted)
-        if found.libraries is None:
-            raise Refused(
-                "This machine's node has an older version than this program.",
-                remedy="Start it again, after `flamenco-p2p stop`.",
-            )
         shot.problems = for_job_type(found.problems, request.job_type)
         shot.libraries = {*map(path_key, found.libraries)}
         shot.reads, shot.is_shared = found.reads, found.way == "shared"

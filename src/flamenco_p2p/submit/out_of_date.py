@@ -303,7 +303,7 @@ class Comparison:
     async def finished_frames(self, job_id: str) -> FinishedFrames:
         if job_id not in self._finished:
             found = FinishedFrames(frames=[], settings={}, lacks_blender=False)
-            with suppress_status(404, 409):  # A farm with older releases cannot answer this.
+            with suppress_status(404, 409):  # The job may be deleted, or unfit for this.
                 found = await self.farm.call(routes.FETCH_FINISHED_FRAMES, job_id, fresh=True)
             self._finished[job_id] = found
         return self._finished[job_id]
@@ -333,7 +333,7 @@ class Comparison:
             if newer and await self._ended_s(newer) > source.scanned_ms / 1000:
                 causes.append(f"{cause} into a new folder" if newer.has_own_folder else cause)
         reads = []
-        with suppress_status(404):  # The job may be deleted, or the farm may run an older release.
+        with suppress_status(404):  # The job may be deleted.
             reads = (await self.farm.call(routes.FETCH_JOB_READS, source.job_id)).reads
         compare = partial(self._changed_files, source, awaited, later, reads)
         changed = await drives.run(source.wanted.blendfile, compare, step_s=math.inf)

@@ -97,7 +97,7 @@ class HeadStart:
         async def serve(member: Peer) -> None:
             try:
                 await self._send_offers(member, queues[member], job, would_begin)
-            except FarmError as error:  # An older node fails here, as it does not know offers.
+            except FarmError as error:
                 log.debug("%s takes no files in advance: %s", member.name, error)
             finally:
                 del queues[member]

@@ -25,8 +25,7 @@ SEND_WITHIN_S: Final = 3.0
 class StallReporter(TransferPart):
     """Reports this node's stalled downloads to the manager, through the node's own API at `url`.
 
-    Each report is also published on this node, as the manager may be too old for it, or out of
-    reach.
+    Each report is also published on this node, as the manager may be out of reach.
     """
 
     def __init__(self, context: TransferContext, url: Callable[[], str]) -> None:

@@ -102,8 +102,8 @@ class Problem(Struct, frozen=True, kw_only=True):
 class Preflight(Struct, frozen=True, kw_only=True):
     """The result of checking a .blend. `saved_by`: the Blender that saved it, such as 4.2.
 
-    `libraries`: the files that it links; older nodes do not name them. `reads`: with `in_set`, a
-    regular expression for the names that it reads in each folder, also for missing files.
+    `libraries`: the files that it links. `reads`: with `in_set`, a regular expression for the names
+    that it reads in each folder, also for missing files.
     """
 
     way: Literal["shared", "peer"]
@@ -112,7 +112,7 @@ class Preflight(Struct, frozen=True, kw_only=True):
     files: int
     size_bytes: int
     problems: tuple[Problem, ...]
-    libraries: tuple[str, ...] | None = None
+    libraries: tuple[str, ...] = ()
     reads: dict[str, str] = {}
 
 

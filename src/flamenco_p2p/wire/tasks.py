@@ -115,7 +115,7 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     `undivided`: its slices have made nothing, as their image cannot be divided. `reads`: what its
     scripts have looked for, also in its batch. `notices`: the `remarks`, and `error`:
     the `activity` of a failed task, each as a code and its values. `costs`: what its Blender has
-    measured; older workers send `jump`. `keys`: those of its frames that are known. `opened`: in
+    measured. `keys`: those of its frames that are known. `opened`: in
     a shared folder, the .blend and its libraries as Blender has opened them. `raw_passes`: those
     that its machine has of its frames. `kept_scene`: its Blender keeps the scene.
     """
@@ -139,7 +139,6 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     cause: str = ""
     error: Notice | UnsetType = UNSET
     costs: BlenderCosts | UnsetType = UNSET
-    jump: JumpCost | UnsetType = UNSET
     holds: HoldReport | UnsetType = UNSET
     skipped: _Count = 0
     undivided: bool = False

@@ -1,8 +1,8 @@
 """The worker: runs tasks of the farm on this machine.
 
 It is a client of its own node's HTTP API and speaks Flamenco's worker protocol, so Flamenco's own
-worker can take its place, and it can work for Flamenco's own manager. Long polls, attempts and
-verified outputs use optional fields and headers.
+worker can take its place. Long polls, attempts and verified outputs use optional fields and
+headers.
 
 - `service` runs the worker as a part of its node, with `options`.
 - `state_machine` makes all decisions, and `loop` carries them out.

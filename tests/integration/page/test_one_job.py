@@ -417,7 +417,6 @@ def test_a_frame_of_several_tasks_belongs_to_the_one_that_the_node_names(page, j
         {"row": row(8, "2", [(2, 8)])},
         {"row": row(1, "1-3", [(2, 1)])},
         {"row": row(9, "2,4", [(2, 9)]), "requestedAt": 0},  # the stream has overtaken this answer
-        {"row": row(8, "2", [])[:12]},  # an older manager names no tasks
     ]
     page.goto(jobs.whole)
     owners = page.evaluate(
@@ -431,4 +430,4 @@ def test_a_frame_of_several_tasks_belongs_to_the_one_that_the_node_names(page, j
         }""",
         updates,
     )
-    assert owners == ["111", "181", "111", "1119", "1919"]
+    assert owners == ["111", "181", "111", "1119"]

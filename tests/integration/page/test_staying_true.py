@@ -261,19 +261,6 @@ def test_the_waiting_reason_survives_the_removal_of_workers(page: Page, farm: Fa
     farm.cancel(job)
 
 
-def test_jobs_of_an_older_node_and_notices_of_a_newer_one_are_shown(page: Page, node) -> None:
-    page.goto(f"{node.url}/jobs")
-    expect(page.locator("farm-status")).to_contain_text("connected")
-    listed = PretendedFarm(node.url).submit(initial_status="paused")
-    expect(page.locator(".table-row strong")).to_have_count(1)
-    old = {key: value for key, value in listed.items() if key != "view"}
-    old["summary"] |= {"state": "failed", "failure": "It broke."}
-    notice = {"code": "new", "topic": "newer", "severity": "newest", "line": "It is new"}
-    new = listed | {"id": "newer", "view": listed["view"] | {"notices": [notice]}}
-    update = json.dumps({"now": listed["created"], "jobs": [old | {"id": "older"}, new]})
-    run_on_page_state(page, f"applyUpdate({update}, farm.position)")
-    expect(page.locator(".table-row", has_text="It broke.")).to_contain_text("0 of 3 tasks")
-    expect(page.locator(".table-row", has_text="It is new")).to_be_visible()
 
 
 def test_nodes_without_an_address_do_not_reload_the_page(page: Page, farm: Farm) -> None:

@@ -8,6 +8,7 @@ from flamenco_p2p.cli.summary import (
     waiting_text,
 )
 from flamenco_p2p.client.base_client import as_record
+from flamenco_p2p.common.jobs.progress import progress_text
 from flamenco_p2p.farm.job_views import JobView
 from flamenco_p2p.library.lookup import ListedSet
 from flamenco_p2p.library.views import view_of
@@ -20,7 +21,7 @@ def job(status: str, state: str = "") -> Job:
     return as_record(steps | ({"summary": known} if state else {}), Job)
 
 
-def test_a_node_of_version_0_1_0_tells_only_the_status_and_steps() -> None:
+def test_flamencos_manager_tells_only_the_status_and_steps() -> None:
     assert (state_text(job("active")), view_of(job("active")).progress) == (
         "active",
         "3 of 5 steps",
@@ -28,7 +29,7 @@ def test_a_node_of_version_0_1_0_tells_only_the_status_and_steps() -> None:
 
 
 def test_large_numbers_are_readable() -> None:
-    assert view_of(job("active", "rendering")).progress == "1,000 of 2,000 frames"
+    assert progress_text(1000, 2000, "frame", "", "rendering") == "1,000 of 2,000 frames"
 
 
 def test_states_and_statuses_can_be_mixed() -> None:
@@ -40,12 +41,6 @@ def test_states_and_statuses_can_be_mixed() -> None:
     assert StateFilter("active,completed").is_exact
 
 
-def test_a_notice_of_a_newer_node_is_shown_without_a_command() -> None:
-    notice = {
-        "code": "new", "topic": "newer", "severity": "newest", "details": "It is new.",
-        "remedy": "Wait.", "actions": [{"kind": "unknown", "label": "Do it"}],
-    }  # fmt: skip
-    assert notice_lines("1", as_record({"notices": [notice]}, JobView)) == ["It is new. Wait."]
 
 
 def test_the_next_action_is_one_command_for_the_job_that_it_concerns() -> None:
@@ -67,18 +62,9 @@ def test_a_job_that_starts_soon_needs_no_explanation() -> None:
     assert (explained("detail"), explained("info")) == ("", "No one. Wake.")
 
 
-def test_an_older_node_still_tells_what_has_failed_and_what_helps() -> None:
-    summary = {
-        "state": "failed", "done": 1, "total": 2, "noun": "frame", "failure": "No camera.",
-        "repair": {"kind": "camera", "label": "Use the camera “Left”"}, "can_retry": True,
-    }  # fmt: skip
-    member = {"id": "1", "status": "failed", "summary": summary, "set": {"size": 3}}
-    failed = as_record(member, Job)
-    assert notice_lines("1", view_of(failed)) == [
-        "No camera.",
-        "Use the camera “Left”: flamenco-p2p repair 1",
-    ]
-    whole = view_of(ListedSet("s", "chair", 3, [failed, job("completed", "done")]))
+def test_a_deleted_set_is_summed_up_from_its_jobs() -> None:
+    jobs = [as_record({"view": {"state": state}}, Job) for state in ("failed", "done")]
+    whole = view_of(ListedSet("s", "chair", 3, jobs))
     assert (whole.state, whole.progress) == ("failed", "1 of 3 jobs")
     assert whole.states == "1 done, 1 failed, 1 missing"
 

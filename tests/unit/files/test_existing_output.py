@@ -108,7 +108,7 @@ def test_a_missing_folder_has_no_frames_and_names_stay_below_it(home: OutputFold
             home.homes,
             writes_there=False,
         )
-    assert ExistingOutput(existing=[], others=[], keeps_others=True) == existing_output(
+    assert ExistingOutput(existing=[], others=[]) == existing_output(
         ExistingOutputWanted(blendfile="", folder=str(home.folder), names=()),
         home.homes,
         writes_there=False,

@@ -171,7 +171,7 @@ async def test_a_job_too_large_for_the_disk_share_is_not_begun(
     assert await bert.count_blobs() == 0
 
 
-async def test_an_older_node_does_not_disturb_the_others(
+async def test_a_node_that_refuses_offers_does_not_disturb_the_others(
     farm: SmallFarm, trio: list[Member], caplog: pytest.LogCaptureFixture
 ) -> None:
     anna, bert, carl = trio

@@ -87,7 +87,7 @@ async def fetch_job_changes(request: web.Request, farm: Farm, job_id: JobId) -> 
 async def _lost_results(farm: Farm, job: Job) -> str:
     """Return in a few words which results of a completed job are gone from its folder, or "".
 
-    The text is for the field `lost_results`, which released clients read.
+    The text is for the field `lost_results`.
     """
     if job.spec.checkout is None or job.status is not JobStatus.COMPLETED or job.is_deleted:
         return ""

@@ -1,7 +1,7 @@
 """Handlers for the complete view of a job or a set, as page, terminal and add-on show it.
 
 The node that gets the request answers it, since only the node with the output folder knows why it
-cannot deliver. That node asks the manager why a job waits, by a route that older managers have too.
+cannot deliver. That node asks the manager why a job waits.
 """
 
 import asyncio

@@ -20,7 +20,7 @@ from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.rules.queue.waiting import time_text
 from flamenco_p2p.wire.jobs import Job, JobConditions
 
-_NONE: Final = {"after": [], "not_before": "", "max_machines": 0, "limits": []}
+_NONE: Final = {"after": [], "not_before": "", "done_by": "", "max_machines": 0, "limits": []}
 
 
 @click.command()
@@ -33,9 +33,7 @@ def conditions(*, job: Job, conditions: TypedConditions, remove_all: bool) -> No
 
     An option replaces the earlier values of that option. Frames that are being rendered finish.
     """
-    # Older farms refuse `done_by`.
-    none = _NONE | ({"done_by": ""} if job.conditions and job.conditions.done_by else {})
-    if change := (none if remove_all else {}) | call_farm(conditions.for_api):
+    if change := (_NONE if remove_all else {}) | call_farm(conditions.for_api):
         call_farm(lambda farm: farm.send(routes.SET_CONDITIONS, job.id, body=change))
     _print(job.id)
 

@@ -108,7 +108,6 @@ async def _find_task_to_show(farm: FarmClient, text: str, *, follow: bool) -> Ta
     except NoMatch:
         return (await find_task(farm, text))[0]
     for status in _STATUS_PREFERENCE:
-        # An older node does not know `newest`, and sends all.
         if matches := await job_tasks(farm, job.id, status=status, newest=1):
             return max(matches, key=lambda task: task.updated)
     if tried := [one for one in await job_tasks(farm, job.id, newest=1) if one.worker.name]:

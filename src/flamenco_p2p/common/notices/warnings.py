@@ -16,7 +16,7 @@ class Weight(IntEnum):
 
 
 KINDS: Final[dict[str, tuple[str, Weight]]] = {}
-"""By code. Its kind is coarser; the API and older add-ons know it."""
+"""By code. Its kind is coarser; the API shows it."""
 
 
 def _row(weight: Weight, kind: str, code: str, line: str, details: str, remedy: str = "") -> str:

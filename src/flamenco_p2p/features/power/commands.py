@@ -8,7 +8,7 @@ from flamenco_p2p.cli.farm_requests import call
 from flamenco_p2p.cli.options import complete_worker, farm_options
 from flamenco_p2p.cli.output import print_json, print_line, wants_json
 from flamenco_p2p.client.errors import FarmSaid
-from flamenco_p2p.common.errors import Refused, Unknown
+from flamenco_p2p.common.errors import OtherVersion, Refused, Unknown
 from flamenco_p2p.farm.power import PowerChange, PowerState, WhenDone
 from flamenco_p2p.features.power.rules import VERBS
 from flamenco_p2p.wire.farm_info import ClusterNode
@@ -47,10 +47,8 @@ def when_done(
         if (action or is_cancelled) and (names or node.online):
             try:
                 plan = call(routes.CHANGE_WHEN_DONE, node.id, body=change)
-            except FarmSaid as error:
-                too_old = "It is too old for this. Run `flamenco-p2p update`."
-                why = too_old if error.answered == Unknown.status else error
-                problems.append(f"“{node.name}”: {why}")
+            except (FarmSaid, OtherVersion) as error:
+                problems.append(f"“{node.name}”: {error}")
                 continue
         rows.append({"node": node.id, "name": node.name, **msgspec.to_builtins(plan)})
         text = plan.text or VERBS[plan.action]

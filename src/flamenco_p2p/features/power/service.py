@@ -244,17 +244,8 @@ class PowerService:
     async def _publish(self) -> None:
         if self.plan == self._stored_plan():
             return
-        try:
-            async with FarmClient(self._url(), "the node") as farm:
-                await farm.call(routes.REPORT_POWER_PLAN, format_id(self._node), body=self.plan)
-        except FarmSaid as error:
-            if error.answered != Unknown.status:
-                raise
-            name = "".join(one.name for one in self._cluster.status.nodes() if one.role == "leader")
-            raise Conflict(
-                f"The manager “{name}” is too old for this.",
-                remedy="Update it under “Machines”, or with `flamenco-p2p update`.",
-            ) from None
+        async with FarmClient(self._url(), "the node") as farm:
+            await farm.call(routes.REPORT_POWER_PLAN, format_id(self._node), body=self.plan)
 
     def _stored_plan(self) -> PowerPlan:
         return self._farm.settings.power_plan(self._node)

@@ -44,7 +44,7 @@ class FramePlans(ManagerPart):
         runs, now_s = queue.frames, clock.steady_s()
         if update.times or update.costs:
             times, frames = update.times or TaskTimes(), max(1, lease.steps_total)
-            runs.add_report(lease.blender, _costs_of(update), times, frames, now_s)
+            runs.add_report(lease.blender, update.costs or BlenderCosts(), times, frames, now_s)
         reported = {one.task for one in update.batch}
         left = [one.position for key, one in lease.batch.items() if key.no not in reported]
         runs.keep(lease.blender, left, now_s)
@@ -125,11 +125,3 @@ class FramePlans(ManagerPart):
             queue.frames.follow(clock.steady_s(), at_work[queue.job.id], can_work)
 
 
-def _costs_of(update: TaskUpdate) -> BlenderCosts:
-    """Return the times that a worker has measured for its Blender.
-
-    Workers of version 0.4.0 report only what it costs to leave out frames or to go back.
-    """
-    if update.jump:
-        return BlenderCosts(left_out_s=update.jump.frame_s, restart_s=update.jump.restart_s)
-    return update.costs or BlenderCosts()

@@ -22,7 +22,7 @@ const machinesThatAreOn = () => (farm.cluster?.nodes ?? []).filter((node) => nod
 /** @param {FarmNode[]} nodes @param {object} change @param {string} words */
 function choose(nodes, change, words) {
   const send = (/** @type {FarmNode} */ node) => request('PUT', `/api/p2p/v1/nodes/${node.id}/when-done`, change).catch((error) => {
-    if (error instanceof FarmError) error.message = `${node.name}: ${error.status === 404 ? 'It is too old for this. Update it.' : error.message}`;
+    if (error instanceof FarmError) error.message = `${node.name}: ${error.message}`;
     throw error;
   });
   void runAction(nodes, send, (count, [first]) => `${count === 1 ? first.name : counted(count, 'machine')}: ${words.toLowerCase()}.`);

@@ -215,9 +215,9 @@ function onDemand() {
       <time-ago class="dim" at=${one.time}></time-ago><span>${counted(one.machines, 'machine')} requested. ${one.outcome} <span class="dim">${one.reason}</span></span></li>`)}</ul></section>`;
 }
 
-/** @param {{hours_today?: number, hours_per_day?: number}} status A manager of version 0.2.0 counts no hours. */
+/** @param {{hours_today: number, hours_per_day: number}} status */
 function hoursText({ hours_today: used, hours_per_day: most }) {
-  return used === undefined ? '' : `Machine hours today: ${used}${most ? ` of at most ${most}` : ', without a limit'}.`;
+  return `Machine hours today: ${used}${most ? ` of at most ${most}` : ', without a limit'}.`;
 }
 
 async function resume() {

@@ -301,12 +301,11 @@ class ExistingOutputWanted(Struct, frozen=True, kw_only=True):
 class ExistingOutput(Struct, frozen=True, kw_only=True):
     """The names of files that exist already.
 
-    `others`: those that the farm did not write; all if machines would skip them. `keeps_others`:
-    they get the ending “.old” when results replace them. Older nodes lack it, and drop such files.
-    `retouched`: those of the others that stay as long as their pictures do not change.
+    `others`: those that the farm did not write; all if machines would skip them. They get the
+    ending “.old” when results replace them. `retouched`: those of the others that stay as long as
+    their pictures do not change.
     """
 
     existing: list[str]
     others: list[str]
-    keeps_others: bool = False
     retouched: list[str] = []

@@ -68,8 +68,7 @@ REPORT_OPEN_FILE: Final = ("--python-expr", f"print({lines.FILE_IS_OPEN!r}, flus
 Without that line, the time of the file's handlers would count as start-up.
 """
 _EARLIER_FRAME: Final = re.compile(lines.EARLIER_FRAME_BEGINS + r"(-?\d+)")
-# Progress also goes to the task's log this often: phases without render samples show nowhere else,
-# and older managers only see progress in the log.
+# Progress also goes to the task's log this often: phases without render samples show nowhere else.
 _LOG_PROGRESS_EVERY_S: Final = 20.0
 
 

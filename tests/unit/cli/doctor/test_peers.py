@@ -84,7 +84,7 @@ async def test_a_node_that_does_not_answer_is_reported_as_unreachable(free_port:
     assert cleo.unreachable_reason == "its address is not known"
 
 
-async def test_an_older_node_leaves_unknown_whether_it_can_connect_back() -> None:
+async def test_a_strange_answer_leaves_unknown_whether_a_node_can_connect_back() -> None:
     async with other_node(0, {"strange": True}) as url:
         known = farm(node("anna", f"http://127.0.0.1:{PORT}/"), node("bert", url))
         (bert,) = (await probe_peers(known, replace(FACTS, farm_interfaces=()), {})).other_nodes

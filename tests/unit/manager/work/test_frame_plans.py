@@ -81,11 +81,6 @@ async def test_a_waiting_worker_takes_over_the_run_of_one_that_has_left(
             assert (await asking).task.no == 2
 
 
-async def test_the_jump_that_an_older_worker_reports_counts(farm: SmallFarm, workers) -> None:
-    anna, berta = workers
-    await does(farm, anna)
-    await does(farm, berta, jump=JumpCost(frame_s=0.0, restart_s=2.0))
-    assert await does(farm, anna) > 10
 
 
 async def test_frames_that_a_batch_has_not_reached_come_before_the_reserved_one(

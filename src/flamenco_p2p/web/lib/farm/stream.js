@@ -14,7 +14,7 @@ import { taskId } from '../jobs/tasks.js';
 import { publish, subscribe } from './topics.js';
 
 const SILENCE_MS = 12_000; // the farm sends something every five seconds
-const QUIET_MS = 3000; // and a pulse every second, unless the node is older
+const QUIET_MS = 3000; // and a pulse every second
 const RETRY_MS = 500;
 const LOCKED_RETRY_MS = 5000;
 const HIDDEN_MS = 20_000;

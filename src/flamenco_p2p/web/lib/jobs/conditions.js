@@ -10,7 +10,7 @@ import { ENDED_KINDS, titleOf } from './summary.js';
 /** @typedef {{job_id: string, by_frame: boolean}} Link */
 /** @typedef {{after?: Link[], not_before?: string, done_by?: string, max_machines?: number, limits?: string[]}} Conditions */
 
-const NONE = { after: [], not_before: '', max_machines: 0, limits: [] };
+const NONE = { after: [], not_before: '', done_by: '', max_machines: 0, limits: [] };
 const DRAGGED = 'application/x-flamenco-p2p-job';
 const MAX_CHOICES = 100;
 
@@ -24,8 +24,7 @@ const undo = (job) => send(job, { ...NONE, ...job.conditions });
 export const linksOf = (job) => job.conditions?.after ?? [];
 
 /** @param {Job} job @param {Conditions} change @param {string} [said] */
-export const setConditions = (job, change, said = `The conditions of “${titleOf(job)}” are changed.`) => runAction([job], () => send(job, change), () => said,
-  () => send(job, { ...NONE, ...(change.done_by ? { done_by: '' } : {}), ...job.conditions })); // older farms refuse `done_by`
+export const setConditions = (job, change, said = `The conditions of “${titleOf(job)}” are changed.`) => runAction([job], () => send(job, change), () => said, () => undo(job));
 
 /** @param {Job} job */
 export const removeDeadline = (job) => setConditions(job, { done_by: '' }, `“${titleOf(job)}” has no deadline any more.`);

@@ -14,7 +14,7 @@ import { viewOf } from './views.js';
  * @typedef {{samples: number, frame: number, task_id: string}} ComparedFrame
  */
 
-/** Return facts about a job that are not in its view; nodes of version 0.1.0 send none. @param {Job} job @returns {Summary} */
+/** Return facts about a job that are not in its view; a set has none. @param {Job} job @returns {Summary} */
 export const summaryOf = (job) => job.summary ?? {};
 
 /** Return "v2" or "v2 (Night)" for the second job of a shot; "" for the only one. @param {Job} job */

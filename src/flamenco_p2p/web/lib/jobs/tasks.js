@@ -66,14 +66,9 @@ export class Tasks {
     if (unsorted) this.#sort();
   }
 
-  /** Remember the node's newest choice for each frame. @param {[number, number][] | undefined} shown @param {number} at */
+  /** Remember the node's newest choice for each frame. @param {[number, number][]} shown @param {number} at */
   #noteShownTasks(shown, at) {
-    if (!shown && this.shownTasks.size) {
-      // An older manager has taken over, and will not keep these choices up to date.
-      this.shownTasks.clear();
-      this.frameIndex = null;
-    }
-    for (const [frame, task] of shown ?? []) {
+    for (const [frame, task] of shown) {
       const known = this.shownTasks.get(frame);
       if (known && known.at > at) continue;
       if (known?.task !== task) this.frameIndex = null;

@@ -25,18 +25,15 @@ const RECHECK_MS = 15_000; // some notices end without an event
 const PLAIN_KINDS = { active: 'works', paused: 'paused', failed: 'fails', completed: 'done', canceled: 'over' };
 
 /** Return the view that the stream has sent. @param {Job} job @returns {View} */
-export const viewOf = (job) => job.view ?? plainView(job);
+export const viewOf = (job) => job.view ?? plainSetView(job);
 
-/** A node that only forwards requests may have a manager before 0.3, which sends no views. @param {Job} job @returns {View} */
-function plainView({ status, summary, members, steps_completed, steps_total }) {
-  const counts = members && { done: members.filter((job) => job.status === 'completed').length, total: members.length, noun: 'job' };
+/** The farm sends no view for a deleted set. @param {Job} job @returns {View} */
+function plainSetView({ status, members = [] }) {
+  const done = members.filter((job) => job.status === 'completed').length;
+  const progress = `${done} of ${members.length} jobs`;
   /** @type {any} */
-  const known = { state: status, done: steps_completed, total: steps_total, noun: 'step', ...summary, ...counts };
-  const progress = `${known.done} of ${known.total} ${known.noun}s`;
-  const notices = known.failure ? [{ topic: 'failure', severity: 'error', line: known.failure, details: known.failure }] : [];
-  const action = known.repair && { kind: 'repair', label: known.repair.label, value: known.repair.kind };
-  const share = known.done / Math.max(1, known.total);
-  return { ...known, status, kind: PLAIN_KINDS[status] ?? 'waits', progress, short_progress: progress, share, notices, action, main: action };
+  const counts = { state: status, done, total: members.length, noun: 'job', share: done / Math.max(1, members.length) };
+  return { ...counts, status, kind: PLAIN_KINDS[status] ?? 'waits', progress, short_progress: progress, notices: [] };
 }
 
 /** @param {Job} job */

@@ -42,8 +42,8 @@ export const addressOf = ({ worker, node }) => (node?.url ? new URL(node.url).ho
 const STATUSES = { rendering: 'busy', ready: 'awake', 'in use': 'in-use', 'not responding': 'error', 'not rendering': 'stopped', off: 'offline' };
 
 /** Return a machine's presence as a status; "failing" after failures that others did not have. @param {Worker} worker */
-export function statusOf({ id, presence, status, trouble }) {
-  const state = presence?.state ?? (status === 'awake' && farm.work.has(id) ? 'rendering' : status); // an older node tells none
+export function statusOf({ presence, status, trouble }) {
+  const state = presence?.state ?? status;
   const shown = STATUSES[state] ?? state;
   return shown === 'awake' && trouble ? 'failing' : shown;
 }
