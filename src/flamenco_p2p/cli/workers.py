@@ -1,6 +1,5 @@
 """Commands that list and change the machines that render."""
 
-from http import HTTPStatus
 from typing import Any, Final
 
 import click
@@ -21,7 +20,6 @@ from flamenco_p2p.cli.options import complete_worker, farm_options, yes_option
 from flamenco_p2p.cli.summary import label, presence_line, state_of, trouble_line
 from flamenco_p2p.cli.tables import coloured, print_table
 from flamenco_p2p.client.base_client import AnyJson, as_plain
-from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.farm.devices import PROCESSOR, describe_cycles

@@ -13,7 +13,6 @@ from flamenco_p2p import routes
 from flamenco_p2p.client.answers import AssignedTask, NothingToDo, StateWanted
 from flamenco_p2p.client.base_client import BaseClient, Reply
 from flamenco_p2p.client.connection import Answer
-from flamenco_p2p.client.errors import suppress_status
 from flamenco_p2p.clock import steady_s
 from flamenco_p2p.farm.ids import format_task_id
 from flamenco_p2p.farm.workers import Availability
@@ -145,7 +144,6 @@ class WorkerClient(BaseClient):
     async def output_produced(self, task: str, jpeg: bytes) -> None:
         """Upload a preview picture of the task's output."""
         await self.call(routes.TASK_OUTPUT_PRODUCED, task, body=jpeg)
-
 
     async def keep_thumbnails(self, thumbnails: Sequence[NewThumbnail]) -> None:
         await self.call(routes.STORE_THUMBNAILS, body=NewThumbnails(thumbnails=[*thumbnails]))

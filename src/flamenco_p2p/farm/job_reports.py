@@ -71,8 +71,6 @@ class BlenderCosts(Struct, frozen=True, omit_defaults=True):
     reused_s: _Seconds = 0.0
 
 
-
-
 class JobSummary(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A job's state, how many of its parts are done, and how many machines work on it.
 

@@ -14,7 +14,6 @@ from msgspec import structs
 from flamenco_p2p.common.errors import Refused
 from flamenco_p2p.common.frames.output_files import output_files, without_existing
 from flamenco_p2p.common.results.retouches import retouches_text
-from flamenco_p2p.files.protection import protect
 from flamenco_p2p.library.node_submission import find_existing_output
 from flamenco_p2p.library.target import TargetNode
 from flamenco_p2p.rules.files.transfer_mode import output_folder

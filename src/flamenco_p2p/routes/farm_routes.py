@@ -190,7 +190,7 @@ LEAVE_FARM = Route[None, None](
     "POST", "/api/p2p/v1/node/leave", "membership.leave_farm",
     "Remove this node from the farm, unless undelivered results need it.",
     Role.MACHINE, only=Only.LOCAL_USER, errors=(403, 409),
-    query={"lose_results": "true: even if undelivered results are lost."})
+    query={"lose_results": "true: even if undelivered results are lost."}, across_versions=True)
 JOIN_BY_ADDRESS = Route[farm_info.NamedMachine, farm_info.Meeting](
     "POST", "/api/p2p/v1/node/join-by-address", "membership.join_by_address",
     "Connect with a machine that discovery does not find; only for this node's user.",

@@ -114,6 +114,12 @@ REPORT_POWER_PLAN = Route[PowerPlan, None](
     "Store a machine's plan for when the queue is done; its node calls this.",
     Role.MACHINE, Routing.MANAGER_WRITE, errors=(409,), body_name="plan")
 
+FETCH_LEAVING_COSTS = Route[None, farm_info.LeavingCosts](
+    "GET", "/api/p2p/v1/node/leaving-costs", "features.removal.handlers.fetch_leaving_costs",
+    "Get what is lost if this node is removed.",
+    Role.MACHINE, only=Only.LOCAL_USER, errors=(403,), limit_s=math.inf,
+    query={"results": "true: also look for results that only this machine has."},
+    across_versions=True)  # `uninstall` runs with the installed version, not with the node's
 REMOVE_NODE = Route[None, farm_info.Removal](
     "POST", "/api/p2p/v1/node/remove", "features.removal.handlers.remove_node",
     "Leave the farm, and delete this node with its program; only for its user on this machine.",

@@ -157,6 +157,26 @@ class Cluster(Struct, frozen=True, kw_only=True):
     now: Timestamp
 
 
+class ResultsHere(Struct, frozen=True, kw_only=True):
+    """A job of which `count` undelivered results are on one machine only."""
+
+    job_id: str
+    name: str
+    count: int
+
+
+class LeavingCosts(Struct, frozen=True, kw_only=True):
+    """What is lost if a node leaves its farm for good.
+
+    `is_last`: the farm has no other node. `warning`: names the jobs that others would go on
+    rendering for this machine; "" if there are none. `only_here`: the first job with such results.
+    """
+
+    is_last: bool
+    warning: str
+    only_here: ResultsHere | None = None
+
+
 class Removal(Struct, frozen=True, kw_only=True):
     """The node has left its farm, and stops to delete itself.
 

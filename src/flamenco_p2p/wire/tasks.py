@@ -16,7 +16,7 @@ from flamenco_p2p.farm.completion import OpenedFile, Read, RecordedKey, TaskTime
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
 from flamenco_p2p.farm.ids import AttemptId, WorkerId, format_id, format_task_id, parse_id
-from flamenco_p2p.farm.job_reports import BlenderCosts, JumpCost
+from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.kept_scenes import SceneOrder, SceneReport
 from flamenco_p2p.farm.raw_passes import PassReport

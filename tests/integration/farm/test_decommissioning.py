@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.common.machine.node_search import FOR_ADDON
+from flamenco_p2p.common.machine.node_search import FOR_ADDON, read_address
 from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.studio import copy_known_blenders, final_status
 from tests.integration.farm.terminal import LIMIT_S, Farm, command, environment, read_until
@@ -84,34 +84,30 @@ def test_a_signal_ends_a_node_in_any_phase(tmp_path: Path, phase: str) -> None:
     assert subprocess.call(argv, env=environment(tmp_path), timeout=30) == status
 
 
-OLD_NODE = """
-import fcntl, http.server, pathlib, signal, sys
-class Old(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_error(404)
-    do_POST = do_GET
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
-folder, server = pathlib.Path(sys.argv[1]), http.server.HTTPServer(("127.0.0.1", 0), Old)
-fcntl.flock(lock := (folder / "lock").open("a"), fcntl.LOCK_EX)
-(folder / "token").write_text("a" * 64)
-(folder / "address").write_text(f"http://127.0.0.1:{server.server_port}")
-print("flamenco-p2p 0.1.0", flush=True)
-server.serve_forever()
+OLDER_COMMAND = """
+import flamenco_p2p
+flamenco_p2p.__version__ = "0.5.9"
+from flamenco_p2p.cli import main
+main()
 """
 
 
-def test_a_node_that_lacks_the_request_to_stop_is_stopped_by_a_signal(stopped: Farm) -> None:
-    stopped.data_dir.mkdir()
-    (stopped.data_dir / "node.json").write_text('{"private_key": ""}')
-    argv = (sys.executable, "-c", OLD_NODE, stopped.data_dir)
-    with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as old:
-        try:
-            assert old.stdout is not None
-            old.stdout.readline()
-            assert "has stopped" in stopped.run("stop").stdout
-            assert old.wait(LIMIT_S) == 0
-        finally:
-            old.kill()
+@pytest.mark.parametrize("words", [("stop",), ("uninstall", "--yes")], ids=lambda one: one[0])
+def test_a_command_of_another_version_can_end_the_node(
+    home: Path, stopped: Farm, words: tuple[str, ...]
+) -> None:
+    def run(*arguments: str) -> subprocess.CompletedProcess[str]:
+        argv = (sys.executable, "-c", OLDER_COMMAND, *arguments)
+        variables = environment(stopped.data_dir) | {"PATH": ""}
+        return subprocess.run(argv, env=variables, capture_output=True, text=True, timeout=LIMIT_S)
+
+    stopped.start("--no-worker")
+    refused = run("jobs")
+    assert (refused.returncode, refused.stderr.count("\n")) == (2, 1)
+    assert "newer than this command or script (0.5.9)" in refused.stderr
+    done = run(*words)
+    assert done.returncode == 0, done.stderr
+    assert read_address(stopped.data_dir) is None
 
 
 def test_uninstalling_without_a_node_removes_the_caches(

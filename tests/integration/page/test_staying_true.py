@@ -1,6 +1,5 @@
 """The page over hours: hidden tabs, settings that others change, and requests that fail."""
 
-import json
 import re
 from datetime import timedelta
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -10,7 +9,6 @@ import pytest
 from playwright.sync_api import BrowserContext, Page, expect
 
 from flamenco_p2p import clock
-from tests.integration.farm.api.requests import Farm as PretendedFarm
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.conftest import OpenTab
 from tests.integration.page.farm import Farm, eventually
@@ -259,8 +257,6 @@ def test_the_waiting_reason_survives_the_removal_of_workers(page: Page, farm: Fa
     expect(page.locator(".machine-list")).to_contain_text("does not render")
     expect(waiting).to_contain_text("has the tag “big memory”")
     farm.cancel(job)
-
-
 
 
 def test_nodes_without_an_address_do_not_reload_the_page(page: Page, farm: Farm) -> None:

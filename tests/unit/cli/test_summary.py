@@ -41,8 +41,6 @@ def test_states_and_statuses_can_be_mixed() -> None:
     assert StateFilter("active,completed").is_exact
 
 
-
-
 def test_the_next_action_is_one_command_for_the_job_that_it_concerns() -> None:
     repair = {"kind": "repair", "label": "Use “{Left}”", "jobs": ["member"]}
     view = {"notices": [{"details": "No camera.", "actions": [repair]}], "action": repair}

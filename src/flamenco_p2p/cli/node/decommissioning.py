@@ -3,7 +3,6 @@
 import asyncio
 import os
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -12,7 +11,6 @@ from pathlib import Path
 from typing import Final
 
 import click
-import psutil
 
 from flamenco_p2p import clock, routes
 from flamenco_p2p.cli.addon import find_installed_blenders, remove_addon
@@ -25,13 +23,13 @@ from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.common.errors import Conflict, FarmError, InternalError, Refused
 from flamenco_p2p.common.machine.node_search import FOR_ADDON, read_address, read_token
 from flamenco_p2p.config import PEERS_FILE
-from flamenco_p2p.data_folder import LOCK_FILE, NODE_FILE, DataFolder
+from flamenco_p2p.data_folder import NODE_FILE, DataFolder
 from flamenco_p2p.distribution.installation import program_command
 from flamenco_p2p.features.removal.leaving import (
     ResultsOnlyHere,
     leave_for_good,
-    unfinished_warning,
 )
+from flamenco_p2p.wire.farm_info import LeavingCosts
 
 _START_TIMEOUT_S: Final = 30.0
 _STOP_TIMEOUT_S: Final = 60.0
@@ -123,10 +121,8 @@ def _last_copy_warning(data_dir: Path) -> str:
         "machine join first."
     )
     is_last = None if (data_dir / PEERS_FILE).exists() else True
-    if (url := read_address(data_dir)) is not None:
-        with suppress(FarmError):
-            node = TargetNode(data_dir, url)
-            is_last = len(call_node(node, lambda farm: farm.call(routes.GET_CLUSTER)).nodes) <= 1
+    if (costs := _leaving_costs(data_dir)) is not None:
+        is_last = costs.is_last
     if is_last is None:
         return f"If the farm has no other machine, {loss}"
     return f"The farm has no other machine: {loss}" if is_last else ""
@@ -134,10 +130,17 @@ def _last_copy_warning(data_dir: Path) -> str:
 
 def _unfinished_warning(data_dir: Path) -> str:
     """Name the jobs that others would go on rendering for this machine, if its node runs."""
-    if (url := read_address(data_dir)) is not None:
+    costs = _leaving_costs(data_dir)
+    return "" if costs is None else costs.warning
+
+
+def _leaving_costs(data_dir: Path) -> LeavingCosts | None:
+    """Ask this machine's node what is lost if it leaves; None if it does not answer."""
+    if (url := read_address(data_dir)) is not None and (token := read_token(data_dir)) is not None:
         with suppress(FarmError):
-            return call_node(TargetNode(data_dir, url), unfinished_warning)
-    return ""
+            node = TargetNode(data_dir, url)
+            return call_node(node, lambda farm: farm.call(routes.FETCH_LEAVING_COSTS, token=token))
+    return None
 
 
 def _leave_and_stop(target: TargetNode, told: str, *, lose_results: bool) -> DataFolder:
@@ -209,7 +212,7 @@ def _stop_node(node: TargetNode, token: str) -> DataFolder:
 
     The request is repeated, because a node that has just left its farm restarts. Raises `Refused`.
     """
-    since_s, is_ending = clock.steady_s(), False
+    since_s = clock.steady_s()
     while True:
         try:
             return DataFolder(node.data_dir)
@@ -218,38 +221,16 @@ def _stop_node(node: TargetNode, token: str) -> DataFolder:
                 raise InternalError(
                     "This machine's node does not stop.", remedy="End its process, then try again."
                 ) from error
-        if not is_ending and (url := read_address(node.data_dir)) is not None:
-            is_ending = _request_stop(TargetNode(node.data_dir, url), token)
+        if (url := read_address(node.data_dir)) is not None:
+            _request_stop(TargetNode(node.data_dir, url), token)
         time.sleep(_POLL_INTERVAL_S)
 
 
-def _request_stop(node: TargetNode, token: str) -> bool:
-    """Ask the node to stop; return whether its process got a signal, which must not be repeated."""
+def _request_stop(node: TargetNode, token: str) -> None:
     try:
         call_node(node, lambda farm: farm.call(routes.STOP_NODE, token=token))
     except FarmSaid as error:
-        # Version 0.1.0 lacks the request, and a node whose files were replaced may fail to load it.
-        if error.answered in (404, 405, 500):
-            _end_process(node.data_dir)
-            return True
         if error.answered == HTTPStatus.FORBIDDEN:
             raise
     except FarmError:
         pass  # it is starting or stopping
-    return False
-
-
-def _end_process(data_dir: Path) -> None:
-    """End the node as Ctrl+C does. Raises `Refused`: Windows could only kill it."""
-    if sys.platform != "win32":
-        lock, own = str((data_dir / LOCK_FILE).resolve()), psutil.Process()
-        for process in psutil.process_iter():
-            with suppress(psutil.Error):
-                has_lock = any(file.path == lock for file in process.open_files())
-                if has_lock and "flamenco" in " ".join(process.cmdline()) and process != own:
-                    process.terminate()
-                    return
-    raise Refused(
-        "This machine's node runs an older version, which this command cannot stop.",
-        remedy="Press Ctrl+C in its window, or end its process.",
-    )

@@ -8,7 +8,7 @@ from flamenco_p2p.cli.farm_requests import call
 from flamenco_p2p.cli.options import complete_worker, farm_options
 from flamenco_p2p.cli.output import print_json, print_line, wants_json
 from flamenco_p2p.client.errors import FarmSaid
-from flamenco_p2p.common.errors import OtherVersion, Refused, Unknown
+from flamenco_p2p.common.errors import OtherVersion, Refused
 from flamenco_p2p.farm.power import PowerChange, PowerState, WhenDone
 from flamenco_p2p.features.power.rules import VERBS
 from flamenco_p2p.wire.farm_info import ClusterNode

@@ -11,10 +11,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from flamenco_p2p import clock, routes
-from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster.service import ClusterService
-from flamenco_p2p.common.errors import Conflict, FarmError, Unknown
+from flamenco_p2p.common.errors import Conflict, FarmError
 from flamenco_p2p.common.units import parse_duration
 from flamenco_p2p.config import Config, save_settings
 from flamenco_p2p.farm import power as records

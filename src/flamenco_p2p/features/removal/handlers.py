@@ -10,15 +10,20 @@ from flamenco_p2p.api.access import require_own_user
 from flamenco_p2p.api.request_context import Farm
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Conflict, FarmError, NotAllowed
-from flamenco_p2p.features.removal.leaving import leave_for_good, unfinished_warning
+from flamenco_p2p.features.removal.leaving import leave_for_good, leaving_costs
 from flamenco_p2p.features.removal.rules import RemovalOrder
 from flamenco_p2p.system.connection_owner import is_of_another_user
-from flamenco_p2p.wire.farm_info import Removal
+from flamenco_p2p.wire.farm_info import LeavingCosts, Removal
 
 
 async def keep_node(request: web.Request, farm: Farm) -> None:
     await _require_owner(request, "decide whether it stays")
     await farm.removal.keep()
+
+
+async def fetch_leaving_costs(request: web.Request, farm: Farm) -> LeavingCosts:
+    async with FarmClient(farm.url()) as client:
+        return await leaving_costs(client, with_results=request.query.get("results") == "true")
 
 
 async def remove_node(request: web.Request, farm: Farm) -> Removal:
@@ -28,7 +33,7 @@ async def remove_node(request: web.Request, farm: Farm) -> Removal:
     async def leave() -> None:
         try:
             async with FarmClient(farm.url()) as client:
-                if not lose_results and (warning := await unfinished_warning(client)):
+                if not lose_results and (warning := (await leaving_costs(client)).warning):
                     raise Conflict(warning)
                 await leave_for_good(client, farm.token, lose_results=lose_results)
         except FarmError as error:

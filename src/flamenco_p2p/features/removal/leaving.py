@@ -6,6 +6,7 @@ from flamenco_p2p import routes
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import Conflict
 from flamenco_p2p.common.text import list_some
+from flamenco_p2p.wire.farm_info import LeavingCosts, ResultsHere
 
 _UNFINISHED: Final = "under-construction,queued,active,pause-requested,paused,requeueing"
 
@@ -20,10 +21,18 @@ class ResultsOnlyHere(Conflict):
         self.job = job
 
 
-async def unfinished_warning(farm: FarmClient) -> str:
+async def leaving_costs(farm: FarmClient, *, with_results: bool = False) -> LeavingCosts:
+    """Find out what is lost if the node leaves. The node must have the caller's version."""
+    is_last = len((await farm.call(routes.GET_CLUSTER)).nodes) <= 1
+    return LeavingCosts(
+        is_last=is_last,
+        warning="" if is_last else await _unfinished_warning(farm),
+        only_here=await _results_only_here(farm) if with_results else None,
+    )
+
+
+async def _unfinished_warning(farm: FarmClient) -> str:
     """Name the jobs that others would go on rendering for this machine; "" if there are none."""
-    if len((await farm.call(routes.GET_CLUSTER)).nodes) <= 1:
-        return ""
     own, names = (await farm.needed_files([])).node, []
     for job in await farm.jobs({"status": _UNFINISHED}):
         home = (await farm.call(routes.FETCH_JOB_FILES, job.id)).home
@@ -37,15 +46,26 @@ async def unfinished_warning(farm: FarmClient) -> str:
     )
 
 
-async def leave_for_good(farm: FarmClient, token: str, *, lose_results: bool) -> None:
-    """Leave the farm, if it has other nodes. Raises `FarmError` if frames would be lost."""
+async def _results_only_here(farm: FarmClient) -> ResultsHere | None:
     own = (await farm.needed_files([])).node
-    for job in [] if lose_results else (await farm.call(routes.FETCH_NODE_FILES)).kept:
+    for job in (await farm.call(routes.FETCH_NODE_FILES)).kept:
         lost = 0
         if job.results_bytes:
             async for page in farm.pages(routes.FETCH_JOB_OUTPUTS, job.job_id, fresh=True):
                 lost += sum(not one.home and {*one.holders} <= {own} for one in page.record.outputs)
         if lost:
-            raise ResultsOnlyHere(lost, job.job_id, job.name)
-    if len((await farm.call(routes.GET_CLUSTER)).nodes) > 1:
+            return ResultsHere(job_id=job.job_id, name=job.name, count=lost)
+    return None
+
+
+async def leave_for_good(farm: FarmClient, token: str, *, lose_results: bool) -> None:
+    """Leave the farm, if it has other nodes. Raises `FarmError` if frames would be lost.
+
+    The node may have another version than the caller.
+    """
+    query = {"results": not lose_results}
+    costs = await farm.call(routes.FETCH_LEAVING_COSTS, token=token, query=query)
+    if (here := costs.only_here) is not None:
+        raise ResultsOnlyHere(here.count, here.job_id, here.name)
+    if not costs.is_last:
         await farm.call(routes.LEAVE_FARM, token=token, query={"lose_results": lose_results})

@@ -123,5 +123,3 @@ class FramePlans(ManagerPart):
             self._raw_passes.forget_useless(queue)
             can_work = partial(self._workers.can_work_on, job=queue.job)
             queue.frames.follow(clock.steady_s(), at_work[queue.job.id], can_work)
-
-

@@ -9,7 +9,7 @@ from flamenco_p2p import clock
 from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.completion import TaskTimes
 from flamenco_p2p.farm.ids import WorkerId
-from flamenco_p2p.farm.job_reports import BlenderCosts, JumpCost
+from flamenco_p2p.farm.job_reports import BlenderCosts
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.rules.plan.runs import PATIENCE_S
 from flamenco_p2p.wire.tasks import TaskUpdate
@@ -79,8 +79,6 @@ async def test_a_waiting_worker_takes_over_the_run_of_one_that_has_left(
         await farm.manager.frame_plans.check(0)
         async with asyncio.timeout(30):
             assert (await asking).task.no == 2
-
-
 
 
 async def test_frames_that_a_batch_has_not_reached_come_before_the_reserved_one(

@@ -24,7 +24,7 @@ const undo = (job) => send(job, { ...NONE, ...job.conditions });
 export const linksOf = (job) => job.conditions?.after ?? [];
 
 /** @param {Job} job @param {Conditions} change @param {string} [said] */
-export const setConditions = (job, change, said = `The conditions of “${titleOf(job)}” are changed.`) => runAction([job], () => send(job, change), () => said, () => undo(job));
+export const setConditions = (job, change, said = `The conditions of “${titleOf(job)}” are changed.`) => runAction([job], () => send(job, change), () => said, undo);
 
 /** @param {Job} job */
 export const removeDeadline = (job) => setConditions(job, { done_by: '' }, `“${titleOf(job)}” has no deadline any more.`);
