@@ -46,6 +46,9 @@ SAFE = {
         "in_blender/pictures/conversion.py", "in_blender/ranges/range_merging.py: _NOISY",
         "in_blender/scripts/script_reads.py: warning.message",
     ),
+    "reads the user agent of Flamenco's add-on": (
+        "api/jobs/jobs.py: User-Agent", "api/meta.py: _FLAMENCOS_ADDON",
+    ),
     "reads a file's name, or a mark in a file": (
         "autostart/linux.py: LINGERING_MARK", "blender_addon/core/remote_node.py: VIDEO_FRAMES",
         "files/artifacts/previews.py: _RANGE_MARK", "files/artifacts/task_logs.py: _MARK",
@@ -55,7 +58,7 @@ SAFE = {
     "reads or writes code": (
         "compiler/job_types.py: require", "compiler/script_runner.py: etag",
         "distribution/archives.py: _PROGRAM_IMPORT", "wire/files/uploads.py: token",
-        "store/sql/reads.sql: instr(commands",
+        "distribution/archives.py: _VERSION_IMPORT", "store/sql/reads.sql: instr(commands",
     ),
     "searches for what a person has typed": (
         "api/pages/help_search.py", "store/sql/lists.sql: :pattern", "web/lib/jobs/job-search.js",
