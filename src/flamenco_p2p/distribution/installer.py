@@ -8,7 +8,7 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, Final
@@ -61,12 +61,14 @@ def install(
     unpacked: Path,
     place: Path,
     *,
+    others: Iterable[Path] = (),
     allow_older: bool = False,
     command_for: CommandFor = _with_own_python,
 ) -> None:
     """Make `place` a copy of the program in `unpacked`, which the caller deletes afterwards.
 
-    Replacing a program stops the node. Raises `NewerInstalled`, `Conflict`.
+    `others` are further installed versions, which the new one supersedes. Replacing a program stops
+    the node. Raises `NewerInstalled`, `Conflict`.
     """
     staging = Staging(place)
     try:
@@ -75,8 +77,9 @@ def install(
         with _only_installer(staging):
             if staging.ready.exists():  # an earlier installer was interrupted
                 _replace(place, staging)
-            if rank_of(unpacked) < rank_of(place) and not allow_older:
-                raise NewerInstalled(place)
+            newest = max((place, *others), key=rank_of)
+            if rank_of(unpacked) < rank_of(newest) and not allow_older:
+                raise NewerInstalled(newest)
             names = replacing.files_in(unpacked)
             if replacing.is_copy(place, of=unpacked):
                 replacing.write_list(place, {*names, *(listed_files(place) or ())}, place, staging)
