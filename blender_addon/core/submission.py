@@ -25,7 +25,7 @@ from flamenco_p2p.common.frames.output_files import (
 from flamenco_p2p.common.jobs.following import RETRY_S, Retry, follow_submission
 from flamenco_p2p.common.jobs.new_job import NewJob
 from flamenco_p2p.common.jobs.typed_times import parse_deadline, read_time
-from flamenco_p2p.common.results.careful_writers import is_careful_worker
+from flamenco_p2p.common.results.own_workers import is_own_worker
 from flamenco_p2p.common.results.protection import protect_all
 from flamenco_p2p.common.results.retouches import retouches_text
 from flamenco_p2p.common.results.writer import Writer
@@ -198,7 +198,7 @@ async def _submit_elsewhere(
     is_shared = any(_is_below(request.blendfile, folder) for folder in folders)
     job = request.body(submitter())
     if is_shared:
-        _protect_from_older_workers(client, request)
+        _protect_from_flamenco_workers(client, request)
     else:
         job = packed_job(client, job, request.blender, reporter, uploads)
     reporter.check_stopped()
@@ -296,14 +296,14 @@ def request_for_missing(client: FarmClient, request: JobRequest) -> JobRequest:
     return request
 
 
-def _protect_from_older_workers(client: FarmClient, request: JobRequest) -> None:
-    """Back up the artist's files in a shared folder, if an older worker could overwrite them.
+def _protect_from_flamenco_workers(client: FarmClient, request: JobRequest) -> None:
+    """Back up the artist's files in a shared folder, if a Flamenco worker could overwrite them.
 
     A node does this when it submits a job. Without a node on this machine, the add-on has to.
     """
     frames = frames_of(str(request.settings.get("frames", "")))
     paths = [*filter(os.path.lexists, overwritten_files(request.settings, frames))]
-    if paths and not all(map(is_careful_worker, client.worker_versions())):
+    if paths and not all(map(is_own_worker, client.worker_versions())):
         _protect(paths)
 
 

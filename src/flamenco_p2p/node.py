@@ -194,7 +194,7 @@ class _Node:
             shaman=shaman, publish=cluster.transport.broadcast_ephemeral_state,
             nodes=cluster.status.nodes, cards_of=cluster.membership.cards_of,
             wake_machines=cluster.membership.wake_machines,
-            is_provisional=lambda: cluster.status.view().provisional, node=self.id,
+            is_provisional=lambda: cluster.status.view().provisional,
         )  # fmt: skip
         from flamenco_p2p.worker.process import ProcessRegistry
 

@@ -2,15 +2,17 @@
 
 from string import Formatter
 
+from flamenco_p2p.common.notices import Notice, said
 from flamenco_p2p.common.notices.table import WORDS, Words
 from flamenco_p2p.rules.errors import join_errors
 
-# What released versions write.
 TEST_FRAMES_READY = "Its test frames are there: look at them, then let it go on"
 TEST_REPEATED = "Test frames are rendered again"
-IN_AN_EARLIER_FRAME = (
-    "An earlier frame, on which this one depends, went wrong; see the first one that has failed. "
-)
+
+
+def error_of(text: str, *codes: str, **values) -> Notice:
+    """Return an error as a worker reports it, with these codes besides those of its text."""
+    return join_errors([said(text)], *codes).with_values(**values)
 
 
 def text_of(parts) -> str:

@@ -41,7 +41,7 @@ HTTP_ERROR_MESSAGES = {
 
 _REPORTS: Final = frozenset({"taskUpdate", "reportAvailability"})
 _OUTPUT_FIELDS: Final = frozenset(
-    {"log", "activity", "remarks", "reason", "batch", "batch_logs", "notices", "error", "values"}
+    {"log", "activity", "reason", "batch", "batch_logs", "notices", "error", "values"}
 )
 
 MAX_NAME_LENGTH: Final = 80

@@ -22,7 +22,6 @@ from flamenco_p2p.farm.workers import MachineState
 from flamenco_p2p.library.lookup import ListedSet, title
 from flamenco_p2p.library.views import job_details, view_of
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES, SCHEDULABLE
-from flamenco_p2p.rules.released_sentences import read_cause, shown_activity
 from flamenco_p2p.wire.farm_info import ClusterNode
 from flamenco_p2p.wire.jobs import Job
 from flamenco_p2p.wire.workers import WorkerSummary
@@ -79,8 +78,8 @@ def state_phrase(job: Job) -> str:
 
 def activity_text(job: Job) -> str:
     """Return what last happened to a job; "" if its status has moved on from that."""
-    outdated = _OUTDATED_BY.get(job.cause or read_cause(job.activity), ())
-    return "" if job.status in (JobStatus.COMPLETED, *outdated) else shown_activity(job.activity)
+    outdated = _OUTDATED_BY.get(job.cause or "", ())
+    return "" if job.status in (JobStatus.COMPLETED, *outdated) else job.activity
 
 
 def set_progress_text(whole: ListedSet) -> str:

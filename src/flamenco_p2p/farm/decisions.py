@@ -190,7 +190,8 @@ class SaveHookProgress(Decision, frozen=True, kw_only=True, omit_defaults=True):
     """Store a hook's progress, as JSON text, without an event.
 
     `previous`: the SHA-256 of the text that it replaces, or the decision is refused; empty: any.
-    `note`: a line for the journal about `job`.
+    `note`: a line for the journal about `job`. `stops_requests`: the line says that the farm asks
+    its provider for no more machines.
     """
 
     hook: str
@@ -198,6 +199,7 @@ class SaveHookProgress(Decision, frozen=True, kw_only=True, omit_defaults=True):
     previous: bytes = b""
     job: bytes = b""
     note: str = ""
+    stops_requests: bool = False
 
 
 class ChangeAccess(Decision, frozen=True, kw_only=True, omit_defaults=True):

@@ -61,7 +61,6 @@ class DeviceNeed(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 NO_DEVICE_NEED: Final = DeviceNeed()
 CPU_ALLOWED: Final = DeviceNeed(cpu_allowed=True)
-"""For farms with older members, whose jobs cannot wait for a graphics card."""
 
 
 class GraphicsCard(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -179,7 +178,7 @@ FEATURES: Final[Mapping[str, str]] = MappingProxyType(
 
 
 def feature_names(features: Iterable[str]) -> str:
-    """Return the names of features for people. A newer program may have reported unknown ones."""
+    """Return the names of features for people. An unknown one keeps its code."""
     names = {**FEATURES, OPTIX_DENOISER: "the OptiX denoiser"}
     return ", ".join(names.get(one, one) for one in features)
 

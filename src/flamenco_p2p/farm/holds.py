@@ -28,7 +28,7 @@ class HoldReport(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     `found`: held frames of the whole job, and `spans`: its holds; only if the manager knows fewer.
     `repeats`: single frames and starts of spans that show a picture again, as in a loop, each with
-    the first frame of that picture. Older managers ignore them.
+    the first frame of that picture.
     """
 
     copied: _Count = 0

@@ -161,8 +161,8 @@ class JobSpec(Struct, frozen=True, kw_only=True):
     """What was submitted. `settings`: a JSON object as text.
 
     People can change priority, desired state, tag and overrides later. `device`: only grows, when
-    a worker finds that the scene needs more. `warnings` and `notices`: the older and the newer form
-    of `Job.warnings`.
+    a worker finds that the scene needs more. `warnings`: what the submitter knew, in
+    sentences; `notices`: the same as codes and values, if the submitter has them.
     `checkout`: the job's files, if they are copied to the machines; None: all machines see its
     paths.
     """

@@ -69,7 +69,7 @@ NO_PLAN: Final = PowerPlan()
 def parse_plans(texts: Mapping[str, str]) -> dict[NodeId | None, PowerPlan]:
     plans: dict[NodeId | None, PowerPlan] = {}
     for node, text in texts.items():
-        with suppress(ValueError):  # a newer version has stored it
+        with suppress(ValueError):  # people can set any text
             plans[NodeId(bytes.fromhex(node))] = json.decode(text, type=PowerPlan)
     return plans
 

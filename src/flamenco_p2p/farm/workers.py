@@ -11,7 +11,7 @@ from flamenco_p2p.farm.ids import NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import WorkerStatus
 
 TEMPORARY_MARK = " (temporary)"
-"""Ends the `software` of a temporary node's worker, for people and for older versions."""
+"""Ends the `software` of a temporary node's worker, for people."""
 
 
 class InstalledBlender(Struct, frozen=True, kw_only=True):

@@ -1,4 +1,4 @@
-"""Backs up people's files before a worker of an older version overwrites them.
+"""Backs up people's files before one of Flamenco's workers overwrites them.
 
 The work goes through `system/drives`, because the drives with these files may hang.
 """

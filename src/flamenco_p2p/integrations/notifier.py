@@ -32,7 +32,6 @@ from flamenco_p2p.rules.jobs.job_summary import job_summary
 from flamenco_p2p.rules.jobs.job_views import JobFacts, job_view
 from flamenco_p2p.rules.journal import JOB_END_ACTIONS, NOTIFIED_ACTIONS
 from flamenco_p2p.rules.notifications import JobNews, is_quiet_time
-from flamenco_p2p.rules.released_sentences import stops_requests
 from flamenco_p2p.store.reads.farm import FarmReads
 from flamenco_p2p.store.reads.hooks import completions_by_merge
 from flamenco_p2p.store.reads.journal import Journal, JournalQuery
@@ -248,9 +247,7 @@ class Notifier(Runner):
         """Return the entries to notify of that may have been written since a time, oldest first."""
         since_ms = max(at_ms, clock.now_ms() - MAX_NEWS_AGE_MS) - MAX_DECISION_MS
         entries = await self._journal.lines(JournalQuery(since_ms=since_ms))
-        notable = [
-            one for one in entries[::-1] if one.deed in NOTIFIED_ACTIONS or stops_requests(one.what)
-        ]
+        notable = [one for one in entries[::-1] if one.deed in NOTIFIED_ACTIONS]
         notable += await self._reads.ask(lambda db: completions_by_merge(db, since_ms))
         sets = await Lists(self._reads).sets_changed_since(since_ms - job_sets.ARRIVAL_MS)
         return job_sets.with_set_entries(notable, sets, since_ms, clock.now_ms())

@@ -18,7 +18,6 @@ from flamenco_p2p.farm.workers import Absence, Availability
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.housekeeping import Housekeeping
 from flamenco_p2p.manager.workers.presence import PresenceWatch
-from flamenco_p2p.rules.released_sentences import read_availability
 from flamenco_p2p.wire.cluster.peer_protocol import (
     EphemeralBatch,
     LeaseProgress,
@@ -197,8 +196,7 @@ class EphemeralState(ManagerPart):
         self._presence.receive(message.absent)
         for progress in message.leases:
             self._bus.publish(self._apply_lease(progress))
-        for worker, sent in message.availability:
-            present = read_availability(sent)
+        for worker, present in message.availability:
             if self._live_state.update_availability(worker, present, clock.now_ms()):
                 self._bus.publish([events.AvailabilityChanged(worker=worker)])
         self._bus.publish(

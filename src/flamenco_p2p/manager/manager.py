@@ -48,7 +48,7 @@ from flamenco_p2p.manager.settings import Settings
 from flamenco_p2p.manager.state_sync import StateSync
 from flamenco_p2p.manager.work.dispatch import Dispatch
 from flamenco_p2p.manager.work.failures import Failures
-from flamenco_p2p.manager.work.file_protection import FileProtection, ProtectionStandIn
+from flamenco_p2p.manager.work.file_protection import FileProtection
 from flamenco_p2p.manager.work.frame_checks import FrameChecks
 from flamenco_p2p.manager.work.frame_gates import FrameGates
 from flamenco_p2p.manager.work.frame_plans import FramePlans
@@ -116,7 +116,6 @@ class Management:
     wake_machines: Callable[[tuple[NetworkCard, ...]], None] = lambda _: None
     is_provisional: Callable[[], bool] = lambda: False
     duties: Sequence[ManagerDuty] = ()
-    node: NodeId | None = None
 
     def __post_init__(self) -> None:
         settings, reads = self.settings, self.reads
@@ -333,7 +332,7 @@ class Manager:
         self.state_sync = StateSync(context)
 
         listeners: list[_Listener] = [workers.files, self.ready_tasks, self.frame_checks]
-        self.work: Sequence[Callable[[], Coroutine[None, None, None]]]
+        self.work: Sequence[Callable[[], Coroutine[None, None, None]]] = ()
         if is_elected:
             listeners += (
                 workers.probation, images, self._log_notes, self.second_attempts,
@@ -341,10 +340,6 @@ class Manager:
                 self.file_protection,
             )  # fmt: skip
             self.work = self.ephemeral_state.run, self.outdated_results.run, node.shaman.run
-        else:
-            stand_in = ProtectionStandIn(context, node.node)
-            listeners.append(stand_in)
-            self.work = (stand_in.run,)
         self.events = EventBus()
         for listener in listeners:
             self.events.subscribe(listener.on_event)

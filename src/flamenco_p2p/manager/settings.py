@@ -208,7 +208,7 @@ class Settings:
     def _text(self, key: str, value: object) -> str | None:
         if value is not None:
             return farm_settings.encode_value(key, value)
-        # A stored setting can be reset even if only a newer version knows it.
+        # A stored setting can be reset even if it is no longer known, or is a hook.
         can_reset = key in self._stored and not key.startswith(ACCESS_PREFIX)
         if not key.startswith(VARIABLES_PREFIX) and not can_reset:
             farm_settings.setting_of(key)  # This raises `InvalidSetting` for an unknown key.

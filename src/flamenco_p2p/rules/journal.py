@@ -16,7 +16,6 @@ from flamenco_p2p.farm.software import STOPPED
 from flamenco_p2p.farm.statuses import JobStatus
 from flamenco_p2p.rules.frames.overrides import describe_overrides
 from flamenco_p2p.rules.queue.waiting import describe_change
-from flamenco_p2p.rules.released_sentences import read_setting
 from flamenco_p2p.rules.settings.farm_settings import SETTINGS, UPDATE_TO
 from flamenco_p2p.rules.settings.validation import shorten
 
@@ -58,6 +57,7 @@ ACTIONS: Final[Mapping[str, tuple[Topic, str]]] = {
     "deleted": (Topic.JOBS, "deleted {name} permanently"),
     "hook": (Topic.JOBS, "ran a hook for {name}: {detail}"),
     "provider": (Topic.MACHINES, "{detail}"),
+    "provider-stopped": (Topic.MACHINES, "{detail}"),
     "worker-status": (Topic.MACHINES, "set {name} to {detail}"),
     "worker-tags": (Topic.MACHINES, "changed the tags of {name}"),
     "sleep": (Topic.MACHINES, "changed the sleep schedule of {name}"),
@@ -73,10 +73,18 @@ ACTIONS: Final[Mapping[str, tuple[Topic, str]]] = {
     "link-revoked": (Topic.SETTINGS, "revoked the link {name}"),
     "tag-saved": (Topic.SETTINGS, "saved the tag {name}"),
     "tag-removed": (Topic.SETTINGS, "deleted the tag {name}"),
+    "hook-saved": (Topic.SETTINGS, "saved the hook “{detail}”"),
+    "hook-deleted": (Topic.SETTINGS, "deleted the hook “{detail}”"),
+    "provider-saved": (Topic.SETTINGS, "saved the provider of machines"),
+    "provider-deleted": (Topic.SETTINGS, "deleted the provider of machines"),
+    "update-requested": (Topic.SETTINGS, "asked for the update to {detail}"),
+    "update-stopped": (Topic.SETTINGS, "stopped the update"),
     "settings": (Topic.SETTINGS, "set {detail}"),
 }
 JOB_END_ACTIONS: Final = {JobStatus.COMPLETED: "completed", JobStatus.FAILED: "failed"}
-NOTIFIED_ACTIONS: Final = frozenset({*JOB_END_ACTIONS.values(), "to-look-at", "deadline"})
+NOTIFIED_ACTIONS: Final = frozenset(
+    {*JOB_END_ACTIONS.values(), "to-look-at", "deadline", "provider-stopped"}
+)
 """People get notifications about these actions."""
 
 _SIMPLE_ACTIONS: Final[Mapping[type, str]] = {
@@ -111,7 +119,8 @@ def journal_action(decision: d.AnyDecision, *, by_person: bool) -> JournalAction
     if isinstance(decision, jd.SetOutlook) and decision.news:
         return JournalAction("deadline", decision.job, decision.news)
     if isinstance(decision, d.SaveHookProgress):
-        kind = "provider" if decision.hook == PROVIDER else "hook"
+        of_provider = "provider-stopped" if decision.stops_requests else "provider"
+        kind = of_provider if decision.hook == PROVIDER else "hook"
         return JournalAction(kind, decision.job, decision.note) if decision.note else None
     if not by_person:
         return None
@@ -158,8 +167,7 @@ def _farm_action(decision: d.AnyDecision) -> JournalAction | None:
         case d.RemoveTag(tag=tag):
             return JournalAction("tag-removed", tag)
         case d.ChangeSettings(values=values):
-            changes = (_describe_setting(key, text) for key, text in values.items())
-            return JournalAction("settings", detail=", ".join(changes))
+            return _settings_action(values)
         case d.ChangeAccess(deed=deed, name=name, detail=detail) if deed:
             return JournalAction(deed, detail=detail, name=name)
         case d.AcceptFarmMerge(farm=farm, name=name):
@@ -170,6 +178,23 @@ def _farm_action(decision: d.AnyDecision) -> JournalAction | None:
 
 def _tasks(count: int) -> str:
     return "a task" if count == 1 else f"{count} tasks"
+
+
+def _settings_action(values: Mapping[str, str | None]) -> JournalAction:
+    """Return the entry for changed settings. Hooks and updates are stored as settings, too."""
+    if len(values) == 1:
+        [(key, text)] = values.items()
+        if key.startswith(HOOK_PREFIX):
+            hook, verb = key.removeprefix(HOOK_PREFIX), "deleted" if text is None else "saved"
+            if hook == PROVIDER:
+                return JournalAction(f"provider-{verb}")
+            return JournalAction(f"hook-{verb}", detail=hook)
+        if key == UPDATE_TO and (version := (text or "").strip(QUOTES).partition(" ")[0]):
+            if version == STOPPED:
+                return JournalAction("update-stopped")
+            return JournalAction("update-requested", detail=shorten(version))
+    changes = (_describe_setting(key, text) for key, text in values.items())
+    return JournalAction("settings", detail=", ".join(changes))
 
 
 def _describe_setting(key: str, text: str | None) -> str:
@@ -184,14 +209,6 @@ def _describe_setting(key: str, text: str | None) -> str:
 
 def describe_action(deed: str, name: str, detail: str) -> tuple[str, str]:
     """Return the topic and the description of an action."""
-    key, value = read_setting(detail if deed == "settings" else "")
-    if (hook := key.removeprefix(HOOK_PREFIX)) != key:
-        what = "the provider of machines" if hook == PROVIDER else f"the hook “{hook}”"
-        return Topic.SETTINGS, f"{'deleted' if value is None else 'saved'} {what}"
-    if key == UPDATE_TO and value:
-        version = value.partition(" ")[0]
-        text = "stopped the update" if version == STOPPED else f"asked for the update to {version}"
-        return Topic.SETTINGS, text
     topic, text = ACTIONS.get(deed, ("", "{deed} {name}"))
     return topic, text.format(deed=deed, detail=detail, name=f"“{name}”")
 

@@ -59,7 +59,7 @@ class KnownLock(Struct, frozen=True, kw_only=True):
 def parse_access(stored: Mapping[str, str | None]) -> Access:
     """Return the farm's locks, machines and links from its stored settings.
 
-    Rows that only newer versions understand are ignored.
+    Rows of unknown kinds are ignored.
     """
     rows = [
         (*[*key.removeprefix(records.ACCESS_PREFIX).split(".", 2), "", ""][:3], text)

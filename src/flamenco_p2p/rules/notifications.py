@@ -86,7 +86,7 @@ def notification_text(news: Sequence[JobNews], url: str, escape: Callable[[str],
 
 
 def _sentences(news: JobNews, url: str, escape: Callable[[str], str]) -> str:
-    if news.entry.deed == "provider":
+    if news.entry.deed == "provider-stopped":
         return f"The farm {escape(news.entry.what)} {url}/machines"
     if news.entry.deed == "deadline":  # This entry already ends with a full stop.
         return f"The farm {escape(news.entry.what)} {url}/jobs/{format_id(news.entry.about)}"
@@ -342,7 +342,7 @@ def job_owner_address(job: JobSpec, machines: Collection[str]) -> str:
 def mail_subject(entries: Sequence[JournalEntry]) -> str:
     """Return the subject of a mail: one line, whatever a job's name is."""
     # An entry about the provider, which starts temporary machines, is the most urgent news.
-    entries = [one for one in entries if one.deed == "provider"][-1:] or entries
+    entries = [one for one in entries if one.deed == "provider-stopped"][-1:] or entries
     if len(entries) != 1:
         failed = sum(entry.deed == "failed" for entry in entries)
         return f"News about {len(entries)} jobs" + (f", {failed} failed" if failed else "")

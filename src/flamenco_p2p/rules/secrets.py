@@ -39,7 +39,7 @@ _QUOTE: Final = re.compile(r"([:,]|answers|redirects to) “(?:.*”|.*)")
 def without_quotes(failure: str) -> str:
     """Return why a hook, provider or notification has failed, without what the other side said.
 
-    This edits the finished sentence, since that is what the farm stores and older nodes report.
+    This edits the finished sentence, since that is what the farm stores.
     """
     return _QUOTE.sub(r"\1 “…”", failure)
 

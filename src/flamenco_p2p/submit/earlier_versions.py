@@ -66,7 +66,7 @@ async def frames_of_submitted_files(
     proved = [one for one in frames if one.is_proved]
     if old.output:  # The job's files were copied, so later saves cannot have affected it.
         return {one.frame for one in proved}
-    # Flamenco's worker and older releases do not report which state of a file they have opened.
+    # Flamenco's worker does not report which state of a file it has opened.
     is_doubtful = await comparison.was_saved_meanwhile(old)
     return {
         one.frame

@@ -36,7 +36,7 @@ from flamenco_p2p.system import drives
 from flamenco_p2p.system.disk import read_json
 from flamenco_p2p.system.tools import NO_WINDOW
 
-# This is the inventories' former name, which released versions use for the folder.
+# Existing data folders have the inventories under this former name.
 FOLDER: Final = "fingerprints"
 _COMMAND: Final = (sys.executable, "-P", "-m", "flamenco_p2p.submit.blend.inventory_child")
 _FIRST_FRAMES_S: Final = 5.0

@@ -303,7 +303,7 @@ class Comparison:
     async def finished_frames(self, job_id: str) -> FinishedFrames:
         if job_id not in self._finished:
             found = FinishedFrames(frames=[], settings={}, lacks_blender=False)
-            with suppress_status(404, 409):  # The job may be deleted, or unfit for this.
+            with suppress_status(404):  # The job may be deleted.
                 found = await self.farm.call(routes.FETCH_FINISHED_FRAMES, job_id, fresh=True)
             self._finished[job_id] = found
         return self._finished[job_id]

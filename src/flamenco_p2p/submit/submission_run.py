@@ -43,7 +43,6 @@ from flamenco_p2p.rules.frames.kept import with_task_for_each_frame
 from flamenco_p2p.rules.frames.raw_passes import pass_sources
 from flamenco_p2p.rules.jobs.blender_needs import join_device_needs, with_overridden_engine
 from flamenco_p2p.rules.jobs.worker_commands import TEXTURE_CACHE_SETTING
-from flamenco_p2p.rules.released_sentences import warning_sentence
 from flamenco_p2p.submit import added_files, job_sources, preflight, problems
 from flamenco_p2p.submit.blend.scan import scan_blend
 from flamenco_p2p.submit.blend.scan_messages import ScanResult
@@ -55,6 +54,7 @@ from flamenco_p2p.submit.context import (
     wait_for_whole_jobs,
 )
 from flamenco_p2p.submit.file_upload import BlendChanged, Progress
+from flamenco_p2p.submit.flamenco_workers import protect_from_flamenco_workers
 from flamenco_p2p.submit.job_scan import (
     accepted_overrides,
     is_combination,
@@ -67,7 +67,6 @@ from flamenco_p2p.submit.job_scan import (
 )
 from flamenco_p2p.submit.kept_frames import KeptFrameFiles, is_check_wanted
 from flamenco_p2p.submit.keys.stored_keys import StoredKeys, save_keys
-from flamenco_p2p.submit.older_workers import protect_from_older_workers
 from flamenco_p2p.submit.origins_file import origins_file
 from flamenco_p2p.submit.retries import retry_while_unavailable
 from flamenco_p2p.submit.scene_output import add_scene_output
@@ -323,7 +322,7 @@ class SubmissionRun:
     async def _submit_job(self, job: AnyJson) -> str:
         await self._reuse_frames(job)
         if self._view.way == "shared":
-            await self._retry(lambda: protect_from_older_workers(job, self._context.url()))
+            await self._retry(lambda: protect_from_flamenco_workers(job, self._context.url()))
         scan, need = self._scan_result, self._scan_result.device
         if isinstance(name := job["settings"].get("format"), str) and name in IMAGE_FORMATS:
             # The worker's Blender must be able to save frames in this format.
@@ -334,7 +333,7 @@ class SubmissionRun:
         if why := job["settings"].get("in_order_because"):
             scan.problems.append(problems.problem(warnings.IN_ORDER, why=str(why)))
         lasting = [one.notice for one in scan.problems if problems.is_lasting(one)][:MAX_WARNINGS]
-        job["warnings"] = [*map(warning_sentence, lasting)]
+        job["warnings"] = [*map(str, lasting)]
         job["notices"] = msgspec.to_builtins([one.worded() for one in lasting])
         if self._view.way == "shared":
             job["shared_files"] = msgspec.to_builtins(shared_files(self._request.blendfile, scan))

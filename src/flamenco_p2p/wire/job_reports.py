@@ -5,6 +5,7 @@ from typing import Final
 
 from msgspec import UNSET, Struct, UnsetType
 
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm import job_reports
 from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm_workers
@@ -212,7 +213,8 @@ class TaskAttempt(Struct, frozen=True, kw_only=True):
 
     `outcome`: running, completed, failed, timed-out, handed-back or canceled. `seconds`: how long
     it took, or has taken so far. `epoch`: smaller for attempts before a requeue. `message`: the
-    worker's last message. `memory_bytes`: the most memory that its programs used.
+    worker's last message. `memory_bytes`: the most memory that its programs used. `error`: why it
+    has failed or timed out, as a code and its values.
     """
 
     id: str
@@ -224,6 +226,7 @@ class TaskAttempt(Struct, frozen=True, kw_only=True):
     epoch: int
     message: str
     memory_bytes: int | UnsetType = UNSET
+    error: Notice | UnsetType = UNSET
 
 
 class JobReads(Struct, frozen=True, kw_only=True):
@@ -308,6 +311,7 @@ def render_attempts(
                 epoch=one.epoch,
                 message=one.message,
                 memory_bytes=one.completion.peak_bytes or UNSET,
+                error=one.cause if one.outcome in ("failed", "timed-out") else UNSET,
             )
             for one in attempts
         ],

@@ -14,6 +14,7 @@ from flamenco_p2p.farm import jobs as farm_jobs
 from flamenco_p2p.farm import workers as farm_workers
 from flamenco_p2p.farm.completion import OpenedFile, Read, RecordedKey, TaskTimes
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, DeviceNeed
+from flamenco_p2p.farm.files import ReturnCause
 from flamenco_p2p.farm.holds import HoldOrder, HoldReport
 from flamenco_p2p.farm.ids import AttemptId, WorkerId, format_id, format_task_id, parse_id
 from flamenco_p2p.farm.job_reports import BlenderCosts
@@ -83,8 +84,7 @@ class BatchResult(Struct, frozen=True, kw_only=True):
     activity: str
     files: Annotated[tuple[ResultFile, ...], Meta(max_length=MAX_AT_ONCE)]
     times: TaskTimes | None = None
-    memory_bytes: _Bytes | UnsetType = UNSET
-    remarks: tuple[str, ...] = ()
+    memory_bytes: _Bytes = 0
     notices: tuple[Notice, ...] = ()
     holds: HoldReport | UnsetType = UNSET
     keys: Annotated[tuple[RecordedKey, ...], Meta(max_length=MAX_AT_ONCE)] = ()
@@ -105,19 +105,17 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
 
     The farm's own workers add the `attempt`, the paths of written `outputs`, and `redelivered`:
     they could not deliver the report earlier. `needs`: the task failed because its scene needs a
-    device that this machine does not have. If the farm copies the job's files, they also report
-    the written `files` before the task ends. `times`: how a completed task's time was used;
-    `memory_bytes`: the most memory that its programs used; `remarks`: sentences about what its
-    result lacks. If both are absent, they are read from the `activity`, as older workers write it.
+    device that this machine does not have. If the farm copies the job's files, they also report the
+    written `files` before the task ends. `times`: how a completed task's time was used;
+    `memory_bytes`: the most memory that its programs used; `notices`: what its result lacks.
     `frame`: how far the present frame is. `batch` and `batch_logs`: results and logs of the tasks
     that were rendered together with this one. `cause`: why the task is returned, for programs.
-    `skipped`: how many frames existed already.
-    `undivided`: its slices have made nothing, as their image cannot be divided. `reads`: what its
-    scripts have looked for, also in its batch. `notices`: the `remarks`, and `error`:
-    the `activity` of a failed task, each as a code and its values. `costs`: what its Blender has
-    measured. `keys`: those of its frames that are known. `opened`: in
-    a shared folder, the .blend and its libraries as Blender has opened them. `raw_passes`: those
-    that its machine has of its frames. `kept_scene`: its Blender keeps the scene.
+    `skipped`: how many frames existed already. `undivided`: its slices have made nothing, as their
+    image cannot be divided. `reads`: what its scripts have looked for, also in its batch. `error`:
+    why it has failed, as a code and its values. `costs`: what its Blender has measured. `keys`:
+    those of its frames that are known. `opened`: in a shared folder, the .blend and its libraries
+    as Blender has opened them. `raw_passes`: those that its machine has of its frames.
+    `kept_scene`: its Blender keeps the scene.
     """
 
     task_status: TaskStatus | UnsetType = UNSET
@@ -130,13 +128,12 @@ class TaskUpdate(Struct, frozen=True, kw_only=True, rename={"task_status": "task
     redelivered: bool = False
     needs: DeviceNeed | UnsetType = UNSET
     times: TaskTimes | UnsetType = UNSET
-    memory_bytes: _Bytes | UnsetType = UNSET
-    remarks: tuple[str, ...] = ()
+    memory_bytes: _Bytes = 0
     notices: tuple[Notice, ...] = ()
     frame: FrameProgress | UnsetType = UNSET
     batch: Annotated[tuple[BatchResult, ...], Meta(max_length=MAX_AT_ONCE)] = ()
     batch_logs: Annotated[tuple[BatchLog, ...], Meta(max_length=MAX_AT_ONCE)] = ()
-    cause: str = ""
+    cause: ReturnCause | UnsetType = UNSET
     error: Notice | UnsetType = UNSET
     costs: BlenderCosts | UnsetType = UNSET
     holds: HoldReport | UnsetType = UNSET
@@ -169,7 +166,7 @@ class TaskWorker(Struct, frozen=True, kw_only=True):
 class TaskSummary(Struct, frozen=True, kw_only=True):
     """A task in a list.
 
-    Flamenco and nodes up to 0.2.1 have neither `role`, what the task does (such as "frame", "test"
+    Flamenco has neither `role`, what the task does (such as "frame", "test"
     or "video"), nor `frames`, for which frames it does that (such as "1-10").
     """
 

@@ -257,23 +257,6 @@ def test_jobs_that_still_wait_are_exported_paused(
     assert sorted(sql(tmp_path / "back", query)) == [("a", "queued", "queued"), *held]
 
 
-def test_an_exported_job_keeps_its_remarks(studio: Studio, tmp_path: Path) -> None:
-    studio.run("submit", "--type", "echo-sleep-test", "--name", "dark", "--set", "message=a")
-    worker = studio.worker("anna", "misc")
-    while (answer := worker.ask()).status == 200:
-        task = answer.json()["uuid"]
-        worker.report(
-            task, taskStatus="completed", times={"rendering": 2.0}, memory_bytes=1_234_567_890,
-            activity="Completed with up to 1.23 GB of memory. It is dark.", remarks=["It is dark."],
-        ).says(204)  # fmt: skip
-        assert studio.own(f"/tasks/{task}/attempts")["attempts"][0]["memory_bytes"] == 1_234_567_890
-    assert studio.own(f"/jobs/{studio.by_name()['dark']['id']}")["remarks"] == ["It is dark."]
-    studio.run("export", tmp_path / "back")
-    with studio_in(tmp_path / "other") as other:
-        other.run("import", tmp_path / "back", "--yes")
-        assert other.own(f"/jobs/{other.by_name()['dark']['id']}")["remarks"] == ["It is dark."]
-
-
 @pytest.mark.parametrize(
     ("file", "content", "words"),
     [

@@ -6,11 +6,13 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.notices import errors, warnings
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm, Worker
 from tests.integration.page.accessibility import serious_violations
 from tests.integration.page.tabs import follow_link, press_in_menu, resize
 from tests.integration.page.test_same_everywhere import in_terminal
+from tests.unit.notices import error_of
 
 CARD = "Failed: The graphics card or its driver failed while Blender was rendering. Exit code 1."
 IS_CUT = "one => one.scrollHeight > one.clientHeight + 1 || one.scrollWidth > one.clientWidth"
@@ -86,22 +88,34 @@ def test_one_click_removes_the_cause_of_a_failure(
 
 
 @pytest.mark.parametrize(
-    ("reason", "button"),
+    ("reason", "code", "button"),
     [
-        ("It ran for 2 hours, longer than the limit of 1 hour.", "Render with half the samples"),
-        ("Blender ran out of memory: this machine has too little.", "Render with smaller textures"),
-        ("This Blender lacks OpenImageDenoise.", "Render without denoising"),
-        ("Blender cannot read /film/a.blend: it is not there.", "Look for the file again"),
+        (
+            "It ran for 2 hours, longer than the limit of 1 hour.",
+            errors.TIME_LIMIT,
+            "Render with half the samples",
+        ),
+        (
+            "Blender ran out of memory: this machine has too little.",
+            errors.OUT_OF_MEMORY,
+            "Render with smaller textures",
+        ),
+        ("This Blender lacks OpenImageDenoise.", errors.NO_DENOISER, "Render without denoising"),
+        (
+            "Blender cannot read /film/a.blend: it is not there.",
+            errors.MISSING_FILE,
+            "Look for the file again",
+        ),
     ],
 )
 def test_the_whole_reason_and_its_button_are_where_people_look_first(
-    page: Page, node: NodeInAThread, reason: str, button: str
+    page: Page, node: NodeInAThread, reason: str, code: str, button: str
 ) -> None:
     farm = Farm(node.url)
     job = render(farm, "Kitchen")
     anna = farm.worker("anna", "blender", "misc", "ffmpeg")
     while (task := anna.ask()).status == 200:
-        anna.report(task.json()["uuid"], taskStatus="failed", activity=f"Failed: {reason}")
+        anna.fails(task.json()["uuid"], error_of(reason, code))
         node.look(clock.now_ms())
     assert f"{reason} {button}: flamenco-p2p repair" in in_terminal(node.url, "status")
     page.goto(node.url)
@@ -122,11 +136,11 @@ def test_a_scene_without_a_chosen_camera_gets_one_with_one_click(
 ) -> None:
     farm = Farm(node.url)
     camera = "The scene “Scene” has not chosen its camera, such as “Front”."
-    job = render(farm, "Kitchen", warnings=[camera])
+    notice = {"code": warnings.CAMERA_TO_CHOOSE, "values": {"scene": "Scene", "camera": "Front"}}
+    job = render(farm, "Kitchen", warnings=[camera], notices=[notice])
     anna = farm.worker("anna", "blender", "misc", "ffmpeg")
     while (task := anna.ask()).status == 200:
-        failure = "Failed: The scene has no camera."
-        anna.report(task.json()["uuid"], taskStatus="failed", activity=failure).says(204)
+        anna.fails(task.json()["uuid"], error_of("The scene has no camera.", errors.NO_CAMERA))
         node.look(clock.now_ms())
     page.goto(f"{node.url}/{path.format(job=job)}")
     page.get_by_role("button", name="Use the camera “Front”").first.click()

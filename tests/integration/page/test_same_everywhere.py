@@ -228,8 +228,8 @@ class Events:
             frame = {} if steps else {"frame": {"done": 0, **PREPARATIONS[what]}}
             worker.report(self._tasks[name], steps_completed=int(steps or 0), **frame).says(204)
         elif what == "finishes":
-            remarks = [steps] if steps else []
-            worker.report(self._tasks[name], taskStatus="completed", remarks=remarks).says(204)
+            notices = [{"values": {"text": steps}}] if steps else []
+            worker.report(self._tasks[name], taskStatus="completed", notices=notices).says(204)
         elif what == "fails":
             worker.fails(self._tasks[name])
         elif what == "spoils":

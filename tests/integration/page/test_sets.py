@@ -85,7 +85,8 @@ def test_a_set_is_one_tile_and_a_live_sheet_that_is_controlled_as_a_whole(
 def test_a_set_names_its_jobs_whose_frames_have_remarks(page: Page, node: NodeInAThread):
     whole, _ = submit_set(farm := Farm(node.url), "chair", variant=["oak", "ash"])
     anna = farm.worker("anna", "blender")
-    anna.report(anna.gets()["uuid"], taskStatus="completed", remarks=["A script failed."]).says(204)
+    remark = {"values": {"text": "A script failed."}}
+    anna.report(anna.gets()["uuid"], taskStatus="completed", notices=[remark]).says(204)
     renders(anna)
     page.goto(f"{node.url}/jobs/{whole}")
     expect(page.locator("set-view .warns")).to_have_text(

@@ -6,6 +6,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.notices import remarks, warnings
 from flamenco_p2p.farm.ids import format_id
 from tests.integration.farm.api.files.test_outputs import PICTURE, give
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
@@ -137,8 +138,7 @@ def test_the_time_of_a_frame_is_without_the_start_of_blender(
     anna = farm.worker("anna", "blender", "misc", "ffmpeg")
     task, now_ms = anna.gets()["uuid"], clock.now_ms
     monkeypatch.setattr(clock, "now_ms", lambda: now_ms() + 26_000)
-    activity = "Completed (rendering 6.00 s, starting 20.00 s)"
-    anna.report(task, taskStatus="completed", activity=activity).says(204)
+    anna.report(task, taskStatus="completed", times={"rendering": 6, "starting": 20}).says(204)
     page.goto(f"{node.url}/jobs/{job}?frame=1")
     expect(page.locator("job-task")).to_contain_text(re.compile(r"done\s+in [3-4]\.\d s"))
     open_details(page, "Times")
@@ -212,13 +212,15 @@ def test_the_end_of_all_jobs_is_shown_only_if_it_is_known(
 def test_a_missing_texture_is_reported_once(page: Page, node: NodeInAThread) -> None:
     farm = Farm(node.url)
     warning = "“/film/wood.png” is missing; the material “Table” uses it."
-    job = farm.submit(name="Kitchen", warnings=[warning])["id"]
+    notice = {"code": warnings.MISSING, "values": {"path": "/film/wood.png", "text": warning}}
+    job = farm.submit(name="Kitchen", warnings=[warning], notices=[notice])["id"]
     anna = farm.worker("anna")
-    incomplete = "Something may be missing in the frames."
-    missing = f"A texture is missing: /film/wood.png. {incomplete}"
+    missing = [
+        {"code": remarks.MISSING, "values": {"what": "A texture", "path": f"/film/{name}.png"}}
+        for name in ("wood", "new")
+    ]
     while (task := anna.ask()).status == 200:
-        activity = f"Completed. {missing} A texture is missing: /film/new.png. {incomplete}"
-        anna.report(task.json()["uuid"], taskStatus="completed", activity=activity).says(204)
+        anna.report(task.json()["uuid"], taskStatus="completed", notices=missing).says(204)
         node.look(clock.now_ms())
     page.goto(f"{node.url}/jobs/{job}")
     summary = page.locator("job-header")

@@ -12,7 +12,7 @@ class Firewalls:
         self._first_failed_s = {}  # by the two nodes: a restarted one has to find out again
 
     def lasting(self):
-        """Return the machines that cannot be dialled, and are too old to call back."""
+        """Return the machines that cannot be dialled, and do not call back."""
         return [machine for machine, wall in self.walls.items() if not wall.calls_back]
 
     def lets_through(self, caller, target):

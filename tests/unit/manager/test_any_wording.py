@@ -10,9 +10,9 @@ from flamenco_p2p.farm.decisions import SetWorkerStatus
 from flamenco_p2p.farm.ids import TaskKey, format_id
 from flamenco_p2p.farm.job_reports import RepairKind
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
+from flamenco_p2p.rules.activities import error_text, failed_activity
 from flamenco_p2p.rules.errors import join_errors
 from flamenco_p2p.rules.jobs.job_summary import job_summary
-from flamenco_p2p.rules.released_sentences import error_activity, warning_sentence
 from flamenco_p2p.store.reads.history import TaskHistory, Timeline
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.queue.test_pause_tasks import OVERWRITES, after_its_test
@@ -31,7 +31,8 @@ async def _nonsense_and_a_node(farm, monkeypatch):
 
 async def fail(farm, worker, task, part):
     error = join_errors([part]).with_values(exit_code=1)
-    update = TaskUpdate(task_status=TaskStatus.FAILED, activity=error_activity(error), error=error)
+    activity = failed_activity(error_text(error))
+    update = TaskUpdate(task_status=TaskStatus.FAILED, activity=activity, error=error)
     await farm.manager.dispatch.report(worker, task, update)
 
 
@@ -85,9 +86,7 @@ async def test_the_code_of_an_error_decides_how_often_it_is_tried(farm, part, tr
 
 async def test_a_scene_without_a_camera_stops_and_offers_the_one_that_it_has(farm):
     warning = Notice(warnings.CAMERA_TO_CHOOSE, {"scene": "S", "camera": "Wide"})
-    job = await farm.job(
-        *[Task()] * 9, warnings=(warning_sentence(warning),), notices=(warning.worded(),)
-    )
+    job = await farm.job(*[Task()] * 9, warnings=(str(warning),), notices=(warning.worded(),))
     for name in ("anna", "berta"):
         worker = await farm.worker(name)
         await fail(farm, worker, await farm.gets(worker), Notice(errors.NO_CAMERA))

@@ -331,15 +331,14 @@ async def test_an_unexpected_error_names_itself(
 @pytest.mark.parametrize(
     ("software", "backups"),
     [
-        ("flamenco-p2p 0.5.0", []),
-        ("flamenco-p2p 0.4.0", ["0002.png.old"]),
+        ("flamenco-p2p 0.6.0", []),
         ("3.8.5", ["0002.png.old"]),
     ],
 )
 async def test_a_retouch_in_a_shared_folder_is_copied_if_a_worker_would_overwrite_it(
     context: SubmissionContext, farm: ScriptedFarm, scene: str, tmp_path: Path, software, backups
 ) -> None:
-    farm.worker_versions = ["flamenco-p2p 0.5.0", software]
+    farm.worker_versions = ["flamenco-p2p 0.6.0", software]
     for name in ("0002.png", "0003.png"):
         (tmp_path / name).write_text("painted")
     settings = {

@@ -5,8 +5,8 @@ from msgspec.structs import replace
 from flamenco_p2p.farm.ids import WorkerId
 from flamenco_p2p.farm.job_reports import Failure, Repair, RepairKind
 from flamenco_p2p.farm.jobs import Attempt
+from flamenco_p2p.rules.activities import quoted_error
 from flamenco_p2p.rules.errors import group_errors
-from flamenco_p2p.rules.released_sentences import read_error
 from flamenco_p2p.wire.job_reports import render_attempts, render_errors
 from tests.unit.wire import examples as the
 from tests.unit.wire.examples import as_json
@@ -33,7 +33,7 @@ def test_errors_contain_the_names_of_known_workers() -> None:
     failures = [
         Failure(
             task=the.TASK_KEY, attempt=the.ATTEMPT_ID, worker=worker, ended_ms=the.NOON_MS,
-            message="frame 7 broke", error=read_error("frame 7 broke"),
+            message="frame 7 broke", error=quoted_error("frame 7 broke"),
         )
         for worker in (the.WORKER_ID, gone)
     ]  # fmt: skip

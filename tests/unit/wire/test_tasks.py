@@ -7,7 +7,6 @@ from msgspec import UNSET, json
 from msgspec.structs import replace
 
 from flamenco_p2p.farm.statuses import TaskStatus
-from flamenco_p2p.rules.released_sentences import read_return_cause
 from flamenco_p2p.wire.json import BadBody, decode, encode
 from flamenco_p2p.wire.tasks import (
     JobTasksSummary,
@@ -187,16 +186,3 @@ def test_may_keep_running_has_camel_case_keys() -> None:
     assert encode(answer) == (
         b'{"mayKeepRunning":true,"reason":"","statusChangeRequested":false}\n'
     )
-
-
-@pytest.mark.parametrize(
-    ("body", "cause"),
-    [
-        (b'{"activity": "This machine has no room for the job\'s files: 9 TB"}', "no-disk-space"),
-        (b'{"activity": "Its machine is in use"}', None),
-        (b'{"cause": "of-a-later-version"}', None),
-    ],
-)
-def test_workers_of_other_versions_may_return_tasks(body: bytes, cause: str | None) -> None:
-    update = parse_task_update(body)
-    assert read_return_cause(update.cause, update.activity or "") == cause

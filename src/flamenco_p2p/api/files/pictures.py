@@ -242,8 +242,8 @@ async def _files(request: web.Request, task: Task, job: Job) -> list[_File]:
     usable = await farm.transfers.task_files.available_versions(made)
     files = [_File(one.path, one.sha, one.blob) for one in usable]
     if job.spec.checkout is None and task.worker is not None:
-        # A video's name changes if frames are added to its job. Under an older manager it does not,
-        # so the planned name is tried next.
+        # A video's name changes if frames are added to its job. If the video was made before
+        # that, it has the planned name, which is tried next.
         if frame is None and stems:
             named = partial(
                 add_rendered_frames, task.role, task.commands, settings=job.spec.settings

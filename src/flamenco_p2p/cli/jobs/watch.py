@@ -22,6 +22,7 @@ from flamenco_p2p.client.errors import FarmSaid, suppress_status
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.common.jobs.progress import progress_text
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.common.text import job_title
 from flamenco_p2p.farm.error_groups import single_error
 from flamenco_p2p.farm.job_reports import JobState
@@ -31,12 +32,12 @@ from flamenco_p2p.library.members import Event, Members, follow_job, outage_noti
 from flamenco_p2p.library.results import wait_for_results
 from flamenco_p2p.library.target import Connectable
 from flamenco_p2p.library.views import job_details, view_of
+from flamenco_p2p.rules.activities import quoted_error
 from flamenco_p2p.rules.errors import cause_in
-from flamenco_p2p.rules.released_sentences import read_error
 from flamenco_p2p.system.background import background
 from flamenco_p2p.wire.events import EventJobUpdate, EventTaskUpdate
 from flamenco_p2p.wire.job_reports import JobDetails
-from flamenco_p2p.wire.tasks import TaskSummary
+from flamenco_p2p.wire.tasks import Task, TaskSummary
 
 MAX_TASKS: Final = 2000  # each event and each redraw goes through all that are followed
 
@@ -214,7 +215,7 @@ class _Watcher:
         if task.status not in FAILED_STATUSES:  # it is being tried again already
             return
         self._seen.add((listed.id, listed.status))
-        error = read_error(task.activity)
+        error = await _error_of(farm, task)
         if "earlier" in error.values or cause_in(error) in self._causes:
             return
         tail = await farm.call(routes.FETCH_TASK_LOG_TAIL, task.id) or ""
@@ -222,3 +223,12 @@ class _Watcher:
         self._causes.add(cause_in(error))
         is_final = task.status == "failed"
         self._display.task_failed(TaskFailure(task.name, task.worker.name, error, is_final, log))
+
+
+async def _error_of(farm: FarmClient, task: Task) -> Notice:
+    with suppress_status(404):  # Flamenco's manager keeps no attempts.
+        attempts = (await farm.call(routes.FETCH_TASK_ATTEMPTS, task.id)).attempts
+        for attempt in reversed(attempts):
+            if attempt.error and attempt.message == task.activity:
+                return attempt.error
+    return quoted_error(task.activity)

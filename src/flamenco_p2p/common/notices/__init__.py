@@ -27,7 +27,7 @@ class Notice:
     """What has happened, or may go wrong. `code`: "" for a text that has none.
 
     The value `text` has the details if they were worded elsewhere: by a person, by another program,
-    or by another version of this one.
+    or when the notice was stored.
     """
 
     code: str = ""
@@ -42,7 +42,7 @@ class Notice:
         return any(code == self.code or code in self.values for code in codes)
 
     def worded(self) -> Notice:
-        """Return it with its `text`, for versions that do not know its code."""
+        """Return it with its `text`, so that it stays readable in the tables if its row goes."""
         return self.with_values(text=str(self))
 
     def with_values(self, **values: Value) -> Notice:
@@ -58,7 +58,7 @@ def said(text: str, code: str = "") -> Notice:
 
 
 def words(notice: Notice) -> Words:
-    """Return what people read. Another version may send an unknown code, or lack a value."""
+    """Return what people read. A stored notice may have an unknown code, or lack a value."""
     text = str(notice.values.get("text", ""))
     row = WORDS.get(notice.code, Words(""))
     line, details, remedy = (_filled(one, notice) for one in (row.line, row.details, row.remedy))

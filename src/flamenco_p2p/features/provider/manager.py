@@ -38,7 +38,6 @@ from flamenco_p2p.manager.workers.machines import TEMPORARY_SILENCE_MS
 from flamenco_p2p.rules.hooks import check_hook
 from flamenco_p2p.rules.jobs.scheduling import can_work_on, is_schedulable
 from flamenco_p2p.rules.queue.shares import parse_amounts
-from flamenco_p2p.rules.released_sentences import REQUESTS_STOPPED
 from flamenco_p2p.rules.secrets import without_quotes
 from flamenco_p2p.rules.settings.farm_settings import PROVIDER_HOURS
 from flamenco_p2p.rules.settings.validation import MAX_COUNT
@@ -323,23 +322,27 @@ class ProviderRequests(ManagerPart):
             before = rules.parse_ledger(text)
             if (after := change(before)) != before:
                 has_run_out = after.hours.is_spent and not before.hours.is_spent
-                if has_run_out or (after.is_stopped and not before.is_stopped):
-                    note = f"{REQUESTS_STOPPED}: {without_quotes(self._stop(after))}"
+                stops = has_run_out or (after.is_stopped and not before.is_stopped)
+                if stops:
+                    note = f"stopped requesting machines: {without_quotes(self._stop(after))}"
                 elif after.failures > before.failures:
                     outcome = rules.outcome_of(after.requests[0])
                     note = f"got no work from requested machines: {outcome}"
-                await self._store(text, after, note)
+                await self._store(text, after, note, stops=stops)
             return after
 
     async def _ledger_text(self) -> str:
         return await self._reads.ask(partial(progress_text, hook=PROVIDER))
 
-    async def _store(self, previous: str, ledger: Ledger, note: str) -> None:
+    async def _store(
+        self, previous: str, ledger: Ledger, note: str, *, stops: bool = False
+    ) -> None:
         """Raises `Conflict` if the ledger has changed since it was read."""
         await self._proposer.propose(
             decisions.SaveHookProgress(
                 hook=PROVIDER, progress=msgspec.json.encode(ledger).decode(),
                 previous=hashlib.sha256(previous.encode()).digest(), note=note,
+                stops_requests=stops,
             )
         )  # fmt: skip
         if note:

@@ -413,7 +413,7 @@ def why_alone(view: ClusterView, join: Sequence[str]) -> str:
             "flamenco-p2p settings callers NETWORK…"
         )
     if len(view.nodes) > 1:
-        return "The machines that answer have no manager, or one with an older version."
+        return "The machines that answer have no manager, or another version of flamenco-p2p."
     if join:
         return f"No node answers at {', '.join(join)}."
     return "No farm was found nearby. Name one of its machines with --join HOST."

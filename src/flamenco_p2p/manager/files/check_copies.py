@@ -56,7 +56,7 @@ class CheckCopies(ManagerPart):
 def _delete(folder: Path) -> None:
     """Delete a folder of copies, even if it lacks the mark of the program's own folders.
 
-    Older nodes make these folders without a mark. The job's id in the path shows that it is the
+    Folders of old jobs have no such mark. The job's id in the path shows that it is the
     farm's.
     """
     delete_tree(folder, ignore_errors=True, has_other_record=True)

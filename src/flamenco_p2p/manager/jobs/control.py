@@ -346,13 +346,7 @@ class JobControl(ManagerPart):
         decision = jd.SetTaskOutcome(
             job=key.job, task=key.no, epoch=task.epoch, outcome=outcome, activity=reason
         )
-        try:
-            await self._proposer.propose(decision, request=request)
-        except Conflict:
-            now, _ = await self.task(key)
-            # Farms with older members refuse a status that the task already has, which is no error.
-            if status is not now.status:
-                raise
+        await self._proposer.propose(decision, request=request)
 
     async def set_status_of_tasks(
         self,

@@ -13,6 +13,7 @@ from msgspec import msgpack
 
 from flamenco_p2p import clock
 from flamenco_p2p.common.errors import FarmError
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.events import JobChanged, JobMerged
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.job_decisions import ExtendJob, FollowRequests
@@ -93,6 +94,6 @@ class OutdatedResults(ManagerPart):
             # `ExtendJob` is used because, unlike `RequeueTasks`, it sets the job's activity.
             decision = ExtendJob(
                 job=job_id, payload=NO_TASKS, again=(*frames, *videos), epoch=job.epoch + 1,
-                activity=why, by_itself=True,
+                activity=why, cause=Cause.RESUMED, by_itself=True,
             )  # fmt: skip
             await self._proposer.propose(decision)

@@ -11,11 +11,11 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 
 import msgspec
-from msgspec import UNSET, Struct, structs
+from msgspec import Struct, structs
 
 from flamenco_p2p import clock
 from flamenco_p2p.common.errors import FarmError, InternalError, NotManager, Refused
-from flamenco_p2p.common.notices import Notice, warnings
+from flamenco_p2p.common.notices import Notice, said, warnings
 from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.compiler.job_compiler import CompiledJob, JobCompiler
 from flamenco_p2p.compiler.messages import CompileRequest
@@ -93,7 +93,7 @@ class JobSubmitter(ManagerPart):
             spec = await self._keeping.prepare(spec, keep) if keep else spec
         except Refused as error:
             why = Notice(warnings.NOT_KEPT, {"why": str(error)}).worded()
-            notices = (*spec.notices, why) if spec.notices else UNSET if spec.warnings else (why,)
+            notices = (*(spec.notices or map(said, spec.warnings)), why)
             spec = structs.replace(spec, warnings=(*spec.warnings, str(why)), notices=notices)
         return structs.replace(submission, spec=spec, keep=keep if spec.keeps else None)
 

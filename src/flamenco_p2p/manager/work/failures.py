@@ -18,6 +18,7 @@ from flamenco_p2p.farm.jobs import Job, Task
 from flamenco_p2p.manager.context import ManagerPart, find_task
 from flamenco_p2p.manager.work.ready_tasks import ReadyTasks
 from flamenco_p2p.manager.workers.availability import CapableWorkers
+from flamenco_p2p.rules.activities import scene_activity
 from flamenco_p2p.rules.jobs import retry_policy as policy
 from flamenco_p2p.rules.jobs.blender_needs import (
     blender_fits,
@@ -25,7 +26,6 @@ from flamenco_p2p.rules.jobs.blender_needs import (
     join_device_needs,
 )
 from flamenco_p2p.rules.jobs.scheduling import can_render
-from flamenco_p2p.rules.released_sentences import scene_activity
 
 
 @dataclass(eq=False)
@@ -73,7 +73,7 @@ class Failures(ManagerPart):
             if policy.stops_job(error):
                 why, cause = activity, Cause.FAILED_TASK
             elif (workers := await self._fault_of_scene(job, task, now, facts)) is not None:
-                why, cause = scene_activity(workers, activity), Cause.SCENE
+                why, cause = scene_activity(workers, error), Cause.SCENE
                 error = error.with_values(workers=workers)
             await self._proposer.propose(
                 FailTask(

@@ -1,7 +1,4 @@
-"""Protects people's files in a shared folder from workers that overwrite them in place.
-
-These are Flamenco's workers and older nodes. Tasks of other workers skip this protection.
-"""
+"""Protects people's files in a shared folder from Flamenco's workers, which overwrite in place."""
 
 import asyncio
 from collections import defaultdict
@@ -14,63 +11,36 @@ import msgspec
 
 from flamenco_p2p import clock
 from flamenco_p2p.common.notices import Notice, remarks
-from flamenco_p2p.common.results.careful_writers import is_careful_worker
+from flamenco_p2p.common.results.own_workers import is_own_worker
 from flamenco_p2p.config import os_name
 from flamenco_p2p.farm.error_groups import single_error
-from flamenco_p2p.farm.events import JobChanged, TaskLeaseChanged
+from flamenco_p2p.farm.events import TaskLeaseChanged
 from flamenco_p2p.farm.files import ReturnCause
-from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId
+from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.jobs import Assignment
 from flamenco_p2p.farm.statuses import TaskStatus
 from flamenco_p2p.files.protection import NotProtected, States, claim_changed, protect, states_of
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.work.claims import Claim
 from flamenco_p2p.manager.work.updates import TaskUpdates, log_note
-from flamenco_p2p.rules.jobs.overwritten_files import Overwritten, overwritten_by_task, stand_in
-from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, is_schedulable
-from flamenco_p2p.rules.jobs.status import SCHEDULABLE
+from flamenco_p2p.rules.jobs.overwritten_files import Overwritten, overwritten_by_task
 from flamenco_p2p.rules.jobs.worker_commands import (
     add_rendered_frames,
     commands_for_worker,
     makes_video,
 )
-from flamenco_p2p.system.background import FailureLog, background
+from flamenco_p2p.system.background import background
 from flamenco_p2p.system.drives import NotAnswering
 from flamenco_p2p.wire.tasks import TaskUpdate
 
 _SEEN_EVERY_S: Final = 5.0
-_TASKS_AHEAD: Final = 4
 # Recording a completed task's files as the farm's may take only this long, as the worker waits for
 # the answer to its report meanwhile.
 _CLAIM_WITHIN_S: Final = 3.0
 
 
-class _Protector(ManagerPart):
-    def _is_at_risk(self, worker_id: WorkerId, job_id: JobId) -> bool:
-        worker, job = self._live_state.workers.get(worker_id), self._live_state.jobs.get(job_id)
-        if worker is None or job is None or not self._settings.shared_folders:
-            return False
-        return job.spec.checkout is None and not is_careful_worker(worker.software)
-
-    async def _overwritten(self, key: TaskKey) -> Overwritten:
-        """Return the files that a task would overwrite, with the paths of this machine."""
-        if (found := await self._reads.task(key)) is None:
-            return Overwritten()
-        task, spec = found[0], found[1].spec
-        commands, variables = task.commands, self._settings.variables
-        # The name of a video depends on its frames, which may include added ones.
-        if makes_video(commands):
-            add_frames = partial(add_rendered_frames, task.role, commands, settings=spec.settings)
-            commands = await self._reads.from_dependency_commands(key, add_frames)
-        settings = variables.expand_parameters(
-            msgspec.json.decode(spec.settings), platform=os_name(), job_name=spec.name
-        )
-        commands = commands_for_worker(commands, {}, variables, os_name(), spec.name)
-        return overwritten_by_task(commands, settings, self._settings.shared_folders)
-
-
 @dataclass(eq=False)
-class FileProtection(_Protector):
+class FileProtection(ManagerPart):
     """Makes the manager back up people's files before a worker gets a task that overwrites them."""
 
     _updates: TaskUpdates
@@ -100,7 +70,7 @@ class FileProtection(_Protector):
         try:
             with single_error():
                 async with background(self._keep_alive(lease)), self._turns[worker]:
-                    await self._protect(lease, assignment)
+                    await self._protect(lease)
         except (NotProtected, NotAnswering) as error:
             if self._is_still_leased(lease):
                 await self._take_back(lease, str(error))
@@ -119,14 +89,33 @@ class FileProtection(_Protector):
                 async with asyncio.timeout(_CLAIM_WITHIN_S):
                     await claim_changed(self._protected[task])
 
-    async def _protect(self, lease: Claim, assignment: Assignment) -> None:
+    def _is_at_risk(self, worker_id: WorkerId, job_id: JobId) -> bool:
+        worker, job = self._live_state.workers.get(worker_id), self._live_state.jobs.get(job_id)
+        if worker is None or job is None or not self._settings.shared_folders:
+            return False
+        return job.spec.checkout is None and not is_own_worker(worker.software)
+
+    async def _overwritten(self, key: TaskKey) -> Overwritten:
+        """Return the files that a task would overwrite, with the paths of this machine."""
+        if (found := await self._reads.task(key)) is None:
+            return Overwritten()
+        task, spec = found[0], found[1].spec
+        commands, variables = task.commands, self._settings.variables
+        # The name of a video depends on its frames, which may include added ones.
+        if makes_video(commands):
+            add_frames = partial(add_rendered_frames, task.role, commands, settings=spec.settings)
+            commands = await self._reads.from_dependency_commands(key, add_frames)
+        settings = variables.expand_parameters(
+            msgspec.json.decode(spec.settings), platform=os_name(), job_name=spec.name
+        )
+        commands = commands_for_worker(commands, {}, variables, os_name(), spec.name)
+        return overwritten_by_task(commands, settings, self._settings.shared_folders)
+
+    async def _protect(self, lease: Claim) -> None:
         files = await self._overwritten(lease.task)
         if self._protected.get(lease.task) == await states_of(files.paths):
             return
-        is_node = self._live_state.worker(lease.worker).node is not None
-        # A node's worker sets outdated results aside by itself.
-        renamed = assignment.outputs_stale if is_node else ()
-        for backup in await protect([path for path in files.paths if path not in renamed]):
+        for backup in await protect(files.paths):
             kept = Notice(remarks.SET_ASIDE, {"path": str(backup)})
             self._logs.append_buffered(lease.task, log_note(str(kept)))
         states = await states_of(files.paths)
@@ -153,54 +142,3 @@ class FileProtection(_Protector):
             log=log_note(activity),
         )  # fmt: skip
         await self._updates.report(lease, update, None)
-
-
-@dataclass(eq=False)
-class ProtectionStandIn(_Protector):
-    """Makes a member back up people's files while the manager's version is too old to do so.
-
-    A member learns of a task no sooner than the worker, so it also protects the files of the tasks
-    that come next. `_node` is this node.
-    """
-
-    _node: NodeId | None
-    _due: asyncio.Queue[TaskKey | JobId] = field(default_factory=asyncio.Queue)
-
-    def on_event(self, event: TaskLeaseChanged | JobChanged) -> None:
-        match event:
-            case TaskLeaseChanged(worker=worker, task=task, attempt=attempt) if attempt:
-                if self._is_at_risk(worker, task.job) and self._stands_in():
-                    self._due.put_nowait(task)
-                    self._due.put_nowait(task.job)
-            case JobChanged(job=job, previous=previous) if previous not in SCHEDULABLE:
-                if self._risky_types(job.id) and self._stands_in():
-                    self._due.put_nowait(job.id)
-            case _:
-                pass
-
-    async def run(self) -> None:
-        failures = FailureLog("protecting people's files from an older worker")
-        while True:
-            due = await self._due.get()
-            with failures:
-                for task in [due] if isinstance(due, TaskKey) else await self._next_tasks(due):
-                    await protect((await self._overwritten(task)).paths)
-
-    def _stands_in(self) -> bool:
-        return self._node is not None and stand_in(self._nodes()) == self._node
-
-    def _risky_types(self, job_id: JobId) -> set[str]:
-        """Return a job's task types that could go to an awake worker without file protection."""
-        if (job := self._live_state.jobs.get(job_id)) is None or not is_schedulable(job):
-            return set()
-        state = self._live_state
-        awake = state.awake_workers()
-        risky = (state.worker(one) for one in awake if self._is_at_risk(one, job_id))
-        return {task_type for one in risky for task_type in allowed_task_types(job, one)}
-
-    async def _next_tasks(self, job: JobId) -> list[TaskKey]:
-        tasks: list[TaskKey] = []
-        for task_type in sorted(self._risky_types(job)):
-            ready = await self._reads.ready_tasks(job, task_type, None, _TASKS_AHEAD)
-            tasks += (TaskKey(job, no) for _, no in ready)
-        return tasks

@@ -38,7 +38,6 @@ from flamenco_p2p.manager.work.updates import (
     completion_of,
     continuation_note,
     files_of,
-    message_of,
 )
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames.batches import LONGEST_BATCH_S
@@ -51,7 +50,6 @@ from flamenco_p2p.rules.jobs.estimates import (
 )
 from flamenco_p2p.rules.jobs.lost_attempts import Second
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, can_render, is_schedulable
-from flamenco_p2p.rules.released_sentences import with_remarks
 from flamenco_p2p.wire.tasks import TaskUpdate
 
 log = logging.getLogger(__name__)
@@ -336,14 +334,14 @@ class SecondAttempts(ManagerPart):
             and (first := self._live_state.workers.get(second.first))
         ):
             remark = Notice(remarks.REPLACED, {"machine": first.name})
-            completion = with_remarks(completion, [remark])
+            completion = structs.replace(completion, notices=(*completion.notices, remark.worded()))
         try:
             await self._proposer.propose(
                 UseSecondAttempt(
                     job=second.task.job, task=second.task.no, worker=second.worker,
                     attempt=second.attempt, started_ms=second.started_ms,
                     epoch=job.epoch + 1 if second.doubtful else second.epoch,
-                    files=second.files, why="", notice=why, activity=message_of(second.result),
+                    files=second.files, why="", notice=why, activity=second.result.activity or "",
                     completion=completion, heard_ms=heard_ms, blocked=blocked,
                 )
             )  # fmt: skip

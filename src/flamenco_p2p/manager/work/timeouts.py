@@ -20,7 +20,6 @@ from flamenco_p2p.manager.work.failures import Failures
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.frames.image_slices import has_usual_time
 from flamenco_p2p.rules.jobs import estimates
-from flamenco_p2p.rules.released_sentences import error_sentence
 from flamenco_p2p.wire.machines import RunningTask
 
 log = logging.getLogger(__name__)
@@ -124,7 +123,7 @@ class TaskTimeouts(ManagerPart):
         """End an attempt as timed out, unless it has just ended by itself."""
         try:
             await self._failures.record(
-                lease.worker, lease.task, lease.attempt, why, error_sentence(why), timed_out=True
+                lease.worker, lease.task, lease.attempt, why, str(why), timed_out=True
             )
         except FarmError as error:
             log.info("task %s ended by itself meanwhile: %s", format_task_id(lease.task), error)

@@ -30,7 +30,7 @@ from flamenco_p2p.manager.context import ManagerPart, find_task
 from flamenco_p2p.manager.work.claims import Claim
 from flamenco_p2p.manager.work.failures import Failures
 from flamenco_p2p.manager.workers.availability import CapableWorkers
-from flamenco_p2p.rules import released_sentences as sentences
+from flamenco_p2p.rules.activities import completed_activity, quoted_error, rounded_times
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE, reserved_epoch
 from flamenco_p2p.rules.jobs.worker_commands import is_automatic_preview
 from flamenco_p2p.wire import tasks as wire
@@ -136,7 +136,7 @@ class TaskUpdates(ManagerPart):
         await self._record_results(attempt, update)
         if update.task_status is TaskStatus.FAILED:
             activity = update.activity or ""
-            error = update.error or sentences.read_error(activity)
+            error = update.error or quoted_error(activity)
             await self._failures.record(
                 attempt.worker, attempt.task, attempt.id, error, activity,
                 needs=update.needs or None, request=request,
@@ -149,10 +149,9 @@ class TaskUpdates(ManagerPart):
     ) -> None:
         worker, key, activity = attempt.worker, attempt.task, update.activity or ""
         job = self._live_state.jobs.get(key.job)
-        cause = sentences.read_return_cause(update.cause, activity)
+        cause = update.cause or None
         # A task that is handed back without a cause may have given way to a person at the machine.
-        # But older workers also name no cause when they lack files, so the worker must report its
-        # machine as unavailable, too.
+        # Its worker then reports the machine as unavailable, too.
         gives_way = cause is None and self._live_state.availability_of(worker).reason
         # A worker that cannot reach the shared drive is kept from the job only briefly each time,
         # since the drive can be mounted at any moment.
@@ -165,7 +164,7 @@ class TaskUpdates(ManagerPart):
         if cause is ReturnCause.NO_DISK_SPACE and await self._is_impossible_preview(worker, key):
             why = f"“{self._live_state.worker(worker).name}” says: {activity}"
             remark = Notice(remarks.NO_PREVIEW, {"why": why})
-            message = sentences.completion_message(0, [str(remark)])
+            message = completed_activity(remarks=[remark])
             await self._complete(attempt, wire.TaskUpdate(activity=message, notices=(remark,)))
         else:
             activity = activity or "Handed back by its machine"
@@ -183,11 +182,12 @@ class TaskUpdates(ManagerPart):
 
     async def _complete(self, attempt: _Attempt, update: wire.TaskUpdate) -> None:
         worker, (job, no), id_, epoch = attempt
+        activity = update.activity or ""
         if (update.files or update.batch) and id_ is not None:
             others = {one.task: _task_result(one) for one in update.batch if one.task != no}
             await self._proposer.propose(
                 jd.CompleteWithResults(
-                    job=job, task=no, worker=worker, attempt=id_, activity=message_of(update),
+                    job=job, task=no, worker=worker, attempt=id_, activity=activity,
                     files=files_of(update), batch=tuple(others.values()),
                     completion=completion_of(update), reserved_epoch=epoch or UNSET,
                 )
@@ -196,7 +196,7 @@ class TaskUpdates(ManagerPart):
         await self._record_results(attempt, update)
         await self._proposer.propose(
             jd.CompleteTask(
-                job=job, task=no, worker=worker, attempt=id_, activity=message_of(update),
+                job=job, task=no, worker=worker, attempt=id_, activity=activity,
                 outputs=update.outputs, completion=completion_of(update),
             )
         )  # fmt: skip
@@ -233,32 +233,24 @@ class TaskUpdates(ManagerPart):
         return is_preview and not await self._workers.untried(key, worker)
 
 
-def message_of(report: wire.TaskUpdate | wire.BatchResult) -> str:
-    activity = report.activity or ""
-    return sentences.add_times(activity, report.times) if report.times else activity
-
-
 def completion_of(report: wire.TaskUpdate | wire.BatchResult) -> Completion:
-    memory = None if report.memory_bytes is UNSET else report.memory_bytes
-    notices = report.notices or [*map(sentences.read_remark, report.remarks)]
-    completion = sentences.reported_completion(
-        report.activity or "", report.times or None, memory, notices
-    )
-    holds = report.holds.without_frames() if report.holds else None
-    if isinstance(report, wire.TaskUpdate):
-        completion = structs.replace(
-            completion,
-            skipped=report.skipped,
-            undivided=report.undivided,
-            reads=report.reads,
-            opened=report.opened,
-        )
-    return structs.replace(
-        completion,
-        holds=holds,
+    completion = Completion(
+        peak_bytes=report.memory_bytes,
+        times=rounded_times(report.times) if report.times else None,
+        notices=tuple(one.worded() for one in report.notices),
+        holds=report.holds.without_frames() if report.holds else None,
         keys=report.keys,
         raw_passes=report.raw_passes or None,
         kept_scene=report.kept_scene or None,
+    )
+    if isinstance(report, wire.BatchResult):
+        return completion
+    return structs.replace(
+        completion,
+        skipped=report.skipped,
+        undivided=report.undivided,
+        reads=report.reads,
+        opened=report.opened,
     )
 
 
@@ -271,7 +263,7 @@ def _task_result(result: wire.BatchResult) -> TaskResult:
         task=result.task,
         attempt=AttemptId(parse_id(result.attempt) or b""),
         epoch=result.epoch,
-        activity=message_of(result),
+        activity=result.activity,
         completion=completion_of(result),
         files=files_of(result),
     )

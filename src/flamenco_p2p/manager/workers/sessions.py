@@ -16,7 +16,7 @@ from flamenco_p2p.farm.workers import SleepSchedule, StatusRequest, Tag, Worker
 from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.request_ids import derive_request_id
 from flamenco_p2p.manager.workers.imported import ImportedWorkers
-from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler, is_shutting_down
+from flamenco_p2p.manager.workers.sleep_scheduler import SleepScheduler
 from flamenco_p2p.rules.workers.worker_status import can_be_requested, status_at_sign_on
 
 log = logging.getLogger(__name__)
@@ -62,11 +62,6 @@ class WorkerSessions(ManagerPart):
                     heard_ms=self._last_heard(worker, now_ms - silent_ms),
                 )
             )
-            # On members of version 0.1.0, marking a worker as failed drops a pending request for
-            # another status. So that request is made again.
-            requested, after = worker.requested, self._live_state.workers.get(worker.id)
-            if requested and not is_shutting_down(worker) and after and not after.requested:
-                await self._sleep_scheduler.request_status(worker.id, requested)
 
     def _last_heard(self, worker: Worker, reported_ms: int) -> int:
         """Return the last instant at which a silent worker was known to be there.

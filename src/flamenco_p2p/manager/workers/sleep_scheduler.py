@@ -30,7 +30,6 @@ from flamenco_p2p.manager.context import ManagerContext, ManagerPart
 from flamenco_p2p.manager.queue.fair_queue import FairQueue
 from flamenco_p2p.manager.workers.availability import CapableWorkers
 from flamenco_p2p.rules.jobs.scheduling import allowed_task_types, job_sort_key
-from flamenco_p2p.rules.released_sentences import WAKES_WHEN_NEEDED
 from flamenco_p2p.rules.workers import sleep as rules
 
 log = logging.getLogger(__name__)
@@ -266,7 +265,8 @@ class MachineWaker(ManagerPart):
             # worker has reported a new reason since.
             if worker_id not in self._reasons or not present.is_asleep:
                 self._reasons[worker_id] = present.reason
-                self._workers.use.set_reason(worker_id, WAKES_WHEN_NEEDED, is_asleep=True)
+                reason = "asleep, wakes when needed"
+                self._workers.use.set_reason(worker_id, reason, is_asleep=True)
 
     async def _ready_work(self, job: Job, workers: Iterable[Worker]) -> rules.ReadyWork:
         """Return how many tasks of a job are waiting, and which of these workers could run some."""

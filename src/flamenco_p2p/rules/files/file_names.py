@@ -18,7 +18,7 @@ from flamenco_p2p.common.formats.prefixes import shared_length
 from flamenco_p2p.common.formats.windows_names import DEVICE, escaped, with_stand_ins
 from flamenco_p2p.common.text import truncate
 
-# This limits the characters of a path in a checkout. Version 0.2.0 submits paths of this length.
+# This limits the characters of a path in a checkout.
 MAX_PATH_LENGTH: Final = 160
 LONG_PATHS_FOLDER: Final = "~long"
 

@@ -91,8 +91,8 @@ def is_last_task(job: Job, videos: JobVideos) -> bool:
 def can_make(worker: Worker, nodes: Iterable[NodeView]) -> bool:
     """Return whether a worker can make final videos; its node must be a full member, no guest.
 
-    Flamenco's workers and those of older versions would make another preview instead, and overwrite
-    any file that has the video's name.
+    Flamenco's workers would make another preview instead, and overwrite any file that has the
+    video's name.
     """
     return any(node.id == worker.node and node.role != "guest" for node in nodes)
 

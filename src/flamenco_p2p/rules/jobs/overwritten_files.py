@@ -1,4 +1,4 @@
-"""Find the files in a shared folder that a task overwrites, and the node that protects them."""
+"""Find the files in a shared folder that a task overwrites."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -7,9 +7,6 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from flamenco_p2p.common.frames.output_files import frame_extension, frame_path, overwritten_files
-from flamenco_p2p.common.results.careful_writers import is_careful_version
-from flamenco_p2p.farm.cluster import NodeView
-from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.rules.files.transfer_mode import is_inside, with_forward_slashes
 from flamenco_p2p.rules.frames.blender_arguments import RenderCommand, render_commands
 from flamenco_p2p.rules.jobs.worker_commands import IS_FINAL_PARAMETER, VIDEO_COMMAND
@@ -68,19 +65,3 @@ def _files_of_render(render: RenderCommand, settings: Mapping[str, Any]) -> Iter
 def _is_in_any(path: str, folders: Iterable[str]) -> bool:
     leads_up = ".." in with_forward_slashes(path).split("/")
     return not leads_up and any(is_inside(path, folder) for folder in folders)
-
-
-def stand_in(nodes: Iterable[NodeView]) -> NodeId | None:
-    """Return the node that backs up files before tasks overwrite them, in place of an old manager.
-
-    Only one node may, or each would make a copy. Return None if the manager's version does this
-    itself, or if no node can.
-    """
-    able = [
-        node
-        for node in nodes
-        if node.responds and node.role != "guest" and is_careful_version(node.version)
-    ]
-    if any(node.role == "leader" for node in able):
-        return None
-    return min((node.id for node in able), default=None)

@@ -204,7 +204,7 @@ def setting_of(key: str) -> Setting:
 def parse_settings(values: Mapping[str, str | None]) -> FarmSettings:
     """Return the farm's settings from their stored JSON texts.
 
-    Invalid values are replaced by defaults, because a newer version may have stored them.
+    Invalid values are replaced by defaults, because an earlier version may have allowed them.
     """
     known: dict[str, Any] = {}
     variables = {variable.name: variable for variable in DEFAULT_VARIABLES}

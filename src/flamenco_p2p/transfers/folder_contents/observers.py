@@ -211,8 +211,8 @@ def _is_late(file: Version, result: PlacedFile) -> bool:
 class SharedFiles:
     """Observes a shared folder, into which the workers save directly. Implements `Observer`.
 
-    The ledger names the job of each file. Flamenco's workers and older workers record nothing, so
-    such a file is attributed to the job that was the last to complete it.
+    The ledger names the job of each file. Flamenco's workers record nothing, so such a file is
+    attributed to the job that was the last to complete it.
     """
 
     def __init__(

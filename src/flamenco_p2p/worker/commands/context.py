@@ -27,9 +27,9 @@ from flamenco_p2p.farm.raw_passes import PassReport
 from flamenco_p2p.files.artifacts.previews import ShownRange
 from flamenco_p2p.files.blend_file import read_blender_version
 from flamenco_p2p.rules import shell_words
+from flamenco_p2p.rules.activities import error_text
 from flamenco_p2p.rules.errors import join_errors
 from flamenco_p2p.rules.jobs.blender_needs import BEST_BLENDER
-from flamenco_p2p.rules.released_sentences import error_activity
 from flamenco_p2p.system import drives
 from flamenco_p2p.worker import capacity, process
 from flamenco_p2p.worker.blender.output_parser import LACKS_SOMETHING, lacking
@@ -66,7 +66,7 @@ class Failed(Exception):
         return any(one.code in codes for one in self.parts)
 
     def __str__(self) -> str:
-        return error_activity(join_errors(self.parts).with_values(**self.values), "")
+        return error_text(join_errors(self.parts).with_values(**self.values))
 
 
 class CommandFailed(Failed):

@@ -35,11 +35,7 @@ from flamenco_p2p.farm.files import OutputFile, ReturnCause
 from flamenco_p2p.farm.holds import HoldReport
 from flamenco_p2p.farm.jobs import FrameProgress
 from flamenco_p2p.farm.kept_scenes import SceneReport
-from flamenco_p2p.rules.released_sentences import (
-    completion_message,
-    error_activity,
-    remark_sentence,
-)
+from flamenco_p2p.rules.activities import completed_activity, error_text, failed_activity
 from flamenco_p2p.store.local.outbox import OutboxStore, StoredUpdate, Update
 from flamenco_p2p.wire.files.transferred_files import MAX_AT_ONCE
 from flamenco_p2p.wire.tasks import BatchTask
@@ -139,7 +135,7 @@ class TaskReports:
 
         `needs` names the devices that this machine lacks, if that is the reason.
         """
-        text = error_activity(error)
+        text = failed_activity(error_text(error))
         body: dict[str, Any] = {"activity": text, "log": text, "taskStatus": "failed"}
         await self._report_end(body | {"error": error} | ({"needs": needs} if needs else {}))
 
@@ -299,9 +295,8 @@ def completion_fields(
     kept_scene: SceneReport | None = None,
 ) -> dict[str, object]:
     """Return the facts of a completed task as fields of a report. `times` is None if unknown."""
-    sentences, notices = [*map(remark_sentence, remarks)], [one.worded() for one in remarks]
-    message = completion_message(peak_bytes, sentences)
-    optional = {"remarks": sentences, "notices": notices, "times": times}
+    message = completed_activity(peak_bytes, times, remarks)
+    optional = {"notices": [one.worded() for one in remarks], "times": times}
     shortcuts = {"holds": holds, "kept_scene": kept_scene}
     given = {name: value for name, value in (optional | shortcuts).items() if value}
     return {"activity": message, "memory_bytes": peak_bytes, **given}

@@ -15,6 +15,7 @@ from email.message import Message
 from typing import Any, Self
 from urllib.parse import urlsplit
 
+from flamenco_p2p.common.notices import Notice
 from tests.support.waiting import gave_up
 
 TIMEOUT_S = 60.0
@@ -243,9 +244,10 @@ class Worker:
         """Report a task as completed."""
         self.report(task, taskStatus="completed", activity="Completed").says(204)
 
-    def fails(self, task: str) -> None:
-        """Report a task as failed."""
-        self.report(task, taskStatus="failed", activity="Failed: it broke").says(204)
+    def fails(self, task: str, why: str | Notice = "it broke") -> None:
+        """Report a task as failed: in words, as Flamenco's worker does, or with an error."""
+        more = {} if isinstance(why, str) else {"error": {"code": why.code, "values": why.values}}
+        self.report(task, taskStatus="failed", activity=f"Failed: {why}", **more).says(204)
 
     def does(self) -> str:
         """Get a task and complete it; return its id."""

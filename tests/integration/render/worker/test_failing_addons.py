@@ -8,11 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from flamenco_p2p.common.notices import Notice, errors
+from flamenco_p2p.common.notices import Notice
 from flamenco_p2p.farm.files import TaskFolders
 from flamenco_p2p.rules.errors import join_errors, needs_new_file, remedy_for
 from flamenco_p2p.rules.jobs.repairs import repair_kinds
-from flamenco_p2p.rules.released_sentences import error_activity, read_error
 from flamenco_p2p.wire.submissions import ADDONS, DESCRIPTION, FOLDER
 from flamenco_p2p.worker.commands import CommandFailed, run_command
 from flamenco_p2p.worker.programs import BlenderProgram, Programs
@@ -128,11 +127,3 @@ async def test_another_failure_of_an_addon_blames_neither_window_download_nor_fi
     job: Job, code: str
 ) -> None:
     assert remedy_for(await job.error(code)).startswith("Update the add-on")
-
-
-async def test_older_members_learn_the_cause_from_the_text(job: Job) -> None:
-    error = await job.error(DRAWS)
-    assert "“Helper” needs Blender's window" in str(Notice("unknown", error.values))
-    stored = read_error(error_activity(error))
-    assert stored.concerns(errors.SCRIPT)
-    assert remedy_for(stored) == remedy_for(error)

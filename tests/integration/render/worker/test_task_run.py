@@ -16,7 +16,6 @@ from flamenco_p2p.client.answers import AssignedTask, Command
 from flamenco_p2p.client.worker_client import WorkerClient
 from flamenco_p2p.common.notices import Notice, errors, said
 from flamenco_p2p.farm.devices import DeviceNeed, GraphicsCard, RenderDevices
-from flamenco_p2p.rules.released_sentences import read_completion
 from flamenco_p2p.wire.blender_versions import BlenderNeed
 from flamenco_p2p.worker import commands
 from flamenco_p2p.worker.blender.devices import device_choice
@@ -199,11 +198,9 @@ async def test_memory_and_remarks_are_reported_as_fields_and_in_the_message(
         run.memory.add(1_234_567_890)
         assert await run.run()
     end = farm.updates[-1]
-    assert (end["memory_bytes"], end["remarks"]) == (
-        1_234_567_890,
-        ["It is dark.", "It is silent."],
-    )
-    assert end["activity"] == "Completed with up to 1.23 GB of memory. It is dark. It is silent."
+    assert end["memory_bytes"] == 1_234_567_890
+    assert end["activity"].startswith("Completed with up to 1.23 GB of memory")
+    assert end["activity"].endswith(". It is dark. It is silent.")
     assert [one["code"] for one in end["notices"]] == ["", "silent-film"]
 
 
@@ -298,7 +295,7 @@ async def test_a_task_does_not_count_the_memory_of_a_blender_that_waits(
             monkeypatch.setattr("flamenco_p2p.worker.capacity._FIRST_PAUSE_S", pause_s)
             async with run_of(farm, tmp_path, task(what), slot=slot) as run:
                 assert await run.run()
-            memory.append(read_completion(farm.updates[-1]["activity"]).peak_bytes)
+            memory.append(farm.updates[-1]["memory_bytes"])
     finally:
         await slot.resident_blender.close()
     assert memory[0] > 100_000_000 > memory[1]

@@ -17,11 +17,11 @@ from flamenco_p2p.cli.jobs.progress import (
     headline,
 )
 from flamenco_p2p.cli.output import ago, duration
-from flamenco_p2p.rules.released_sentences import read_error
+from flamenco_p2p.rules.activities import quoted_error
 from tests.unit.cli.jobs.test_progress import task, watched
 
 LOG = ["pid=7 > a line", "active → soft-failed"]
-FAILURE = TaskFailure("render-2", "anna", read_error("There is no camera."), final=False, log=LOG)
+FAILURE = TaskFailure("render-2", "anna", quoted_error("There is no camera."), final=False, log=LOG)
 
 
 def active_job() -> JobProgress:
@@ -82,7 +82,7 @@ def test_a_failure_is_shown_with_output_only_if_no_reason_is_known() -> None:
         display.task_failed(FAILURE)
         assert "a line" not in screen.getvalue()
         display.task_failed(
-            replace(FAILURE, why=read_error("command exited abnormally with code 3"))
+            replace(FAILURE, why=quoted_error("command exited abnormally with code 3"))
         )
     assert "soft-failed" not in screen.getvalue()
     assert "render-2 failed on anna: There is no camera. It will be tried again." in (

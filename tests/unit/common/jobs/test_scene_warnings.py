@@ -5,7 +5,6 @@ import pytest
 from flamenco_p2p.common.jobs.scene_warnings import SceneFacts, is_solved, scene_warnings
 from flamenco_p2p.common.notices import Notice, remarks, said, warnings, words
 from flamenco_p2p.rules.errors import unrepeated
-from flamenco_p2p.rules.released_sentences import read_warning
 
 
 @pytest.mark.parametrize(
@@ -44,7 +43,7 @@ def test_a_job_can_solve_some():
 
 def test_a_remark_about_a_file_gives_way_to_a_warning_about_it():
     wood = Notice(warnings.MISSING, {"path": r"C:\maps\wood.png"})
-    old = read_warning("“/maps/oak.png” is missing; the image uses it.")
+    oak = Notice(warnings.MISSING, {"path": "/maps/oak.png"})
     seen = [Notice(remarks.MISSING, {"path": f"/C/maps/{one}.png"}) for one in ("wood", "oak")]
     kept = [Notice(remarks.MISSING, {"path": "/maps/steel.png"}), said("It is dark.")]
-    assert unrepeated([*seen, *kept], [wood, old, Notice(warnings.UNBAKED)]) == kept
+    assert unrepeated([*seen, *kept], [wood, oak, Notice(warnings.UNBAKED)]) == kept

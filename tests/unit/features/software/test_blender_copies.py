@@ -2,11 +2,12 @@
 
 import pytest
 
+from flamenco_p2p.common.notices import errors
 from flamenco_p2p.farm.devices import DeviceNeed, RenderDevices
 from flamenco_p2p.farm.software import PortableProgram
 from flamenco_p2p.features.software.rules import best_offer, lacks_blender
 from flamenco_p2p.rules.jobs.repairs import repair_kinds
-from flamenco_p2p.rules.released_sentences import read_error
+from tests.unit.notices import error_of
 from tests.unit.rules.jobs.test_one_blender import DENOISER, WITHOUT_DENOISER, job, machine
 
 
@@ -46,5 +47,6 @@ def test_the_newest_blender_of_the_nearest_series_is_copied() -> None:
 
 
 def test_a_missing_program_is_not_taken_for_a_file_that_may_be_back() -> None:
-    assert repair_kinds(read_error('cannot start "/a/blender": no such file or directory')) == ()
-    assert repair_kinds(read_error("cannot read a.png: no such file or directory"))
+    text = 'cannot start "/a/blender": no such file or directory'
+    assert repair_kinds(error_of(text, errors.CANNOT_START)) == ()
+    assert repair_kinds(error_of("cannot read a.png: no such file or directory"))

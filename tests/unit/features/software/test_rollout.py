@@ -16,7 +16,6 @@ from flamenco_p2p.features.software.rules import (
     parse_target,
     why_no_undo,
 )
-from flamenco_p2p.rules.journal import describe_action
 
 OLD, NEW = Build(id="a" * 16, version="0.9.0"), Build(id="b" * 16, version="0.10.0")
 WISH = UpdateTarget(NEW.version, NEW.id, attempt=7, proven=1)
@@ -115,11 +114,6 @@ def test_a_machine_whose_program_was_replaced_is_not_called_older() -> None:
 def test_the_version_of_a_machine_that_is_off_is_never_empty() -> None:
     report = farm_update([machine("a")], [NodeView(id=NodeId(bytes(16)), name="b")], None)
     assert report.machines[1].version == "unknown"
-
-
-def test_the_journal_words_an_update() -> None:
-    texts = [describe_action("settings", "", f"update_to to {one}")[1] for one in (WISH, "stopped")]
-    assert texts == ["asked for the update to 0.10.0", "stopped the update"]
 
 
 def updated(name: str, build: Build = NEW, **more: Any) -> MachineSoftware:

@@ -6,6 +6,7 @@ import pytest
 from msgspec import UNSET
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.notices import said
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.job_reports import Code
@@ -107,11 +108,11 @@ async def test_a_pausing_job_has_no_estimate_even_while_a_worker_is_at_it(
 async def test_a_completed_job_lists_the_remarks_of_its_tasks(farm: SmallFarm) -> None:
     job = await farm.job(Task(), Task())
     anna = await farm.worker()
-    for activity in ("Completed with up to 1.20 GB of memory", "Completed. There is no video."):
+    for notices in ((), (said("There is no video."),)):
         task = await farm.gets(anna)
         assert task is not None
         assert (await farm.manager.job_reports.details(job)).remarks == ()
-        report = TaskUpdate(task_status=TaskStatus.COMPLETED, activity=activity)
+        report = TaskUpdate(task_status=TaskStatus.COMPLETED, notices=notices)
         await farm.manager.dispatch.report(anna, task, report)
     assert (await farm.manager.job_reports.details(job)).remarks == ("There is no video.",)
 

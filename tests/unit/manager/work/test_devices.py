@@ -258,7 +258,7 @@ async def test_only_frames_that_needed_much_memory_keep_their_job_from_small_mac
     assert task is not None
     update = TaskUpdate(
         task_status=TaskStatus.COMPLETED,
-        activity="Completed with up to 40.00 GB of memory",
+        memory_bytes=40_000_000_000,
         times=times,
     )
     await farm.manager.dispatch.report(tower, task, update)

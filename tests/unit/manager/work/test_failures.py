@@ -5,18 +5,21 @@ from collections import Counter
 from collections.abc import Callable
 
 import pytest
+from msgspec import UNSET
 
 from flamenco_p2p import clock
+from flamenco_p2p.common.notices import Notice, errors
 from flamenco_p2p.farm.ids import JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.statuses import JobStatus, TaskStatus, WorkerStatus
 from flamenco_p2p.farm.workers import StatusRequest
 from flamenco_p2p.rules.jobs.status import ENDED_STATUSES
 from flamenco_p2p.wire.tasks import TaskUpdate
 from tests.unit.manager.small_farm import SmallFarm, Task
+from tests.unit.notices import error_of
 
 COUNT = 400
-Fails = Callable[[str, int, int], str | bool]
-"""Whether a worker fails a task at its n-th try (from 1), or with which message."""
+Fails = Callable[[str, int, int], Notice | str | bool]
+"""Whether a worker fails a task at its n-th try (from 1), or with which error or message."""
 
 
 class Time:
@@ -64,12 +67,15 @@ async def render(
     return tried
 
 
-async def report(farm: SmallFarm, worker: WorkerId, task: TaskKey, why: str | bool) -> None:
+async def report(
+    farm: SmallFarm, worker: WorkerId, task: TaskKey, why: Notice | str | bool
+) -> None:
     """Report that a task has failed for a reason, or is completed."""
     if (await farm.shown(task.job)).status in ENDED_STATUSES:
         return
-    message = why if isinstance(why, str) else "The program ended with an error."
-    failed = TaskUpdate(task_status=TaskStatus.FAILED, activity=f"Failed: {message}")
+    message = "The program ended with an error." if isinstance(why, bool) else why
+    error = why if isinstance(why, Notice) else UNSET
+    failed = TaskUpdate(task_status=TaskStatus.FAILED, activity=f"Failed: {message}", error=error)
     done = TaskUpdate(task_status=TaskStatus.COMPLETED)
     await farm.manager.dispatch.report(worker, task, failed if why else done)
 
@@ -99,16 +105,20 @@ async def test_the_first_frames_may_all_fail(farm: SmallFarm, time: Time, names:
 
 @pytest.mark.parametrize("names", ["anna", "anna bert", "anna bert carl dora"])
 @pytest.mark.parametrize(
-    ("message", "rounds"), [("The scene “Shot” has no camera.", 1), ("Blender crashed.", 3)]
+    ("error", "rounds"),
+    [
+        (error_of("The scene has no camera.", errors.NO_CAMERA), 1),
+        (error_of("Blender crashed.", errors.CRASHED), 3),
+    ],
 )
 async def test_a_scene_that_cannot_be_rendered_ends_its_job_soon(
-    farm: SmallFarm, time: Time, names: str, message: str, rounds: int
+    farm: SmallFarm, time: Time, names: str, error: Notice, rounds: int
 ) -> None:
     job = await farm.job(*[Task()] * 40)
-    tried = await render(farm, time, job, names, lambda *_: message)
+    tried = await render(farm, time, job, names, lambda *_: error)
     assert (await farm.shown(job)).status is JobStatus.FAILED
     assert tried.total() <= max(rounds + 1, rounds * len(names.split()))
-    assert message in (await farm.shown(job)).activity
+    assert str(error) in (await farm.shown(job)).activity
 
 
 async def test_machines_that_are_off_keep_no_failed_job_alive(farm: SmallFarm, time: Time) -> None:

@@ -9,7 +9,7 @@ from PIL import Image
 
 from flamenco_p2p import clock
 from flamenco_p2p.api.workers import _assignment_response
-from flamenco_p2p.common.notices import causes
+from flamenco_p2p.common.notices import causes, remarks, said
 from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.files import Blob, Checkout, OutputFile
 from flamenco_p2p.farm.ids import JobId, NodeId, TaskKey, WorkerId, format_id, format_task_id
@@ -46,7 +46,8 @@ class Machine:
     def __init__(self, farm: SmallFarm, worker: WorkerId, spoils=None) -> None:
         self.farm, self.worker, self.spoils = farm, worker, spoils
         self.rendered: list[int] = []
-        self.remark = ""  # with the frame's number for `{}`, as an older worker says it
+        self.remark = ""  # with the frame's number for `{}`
+        self.remark_code = remarks.PYTHON_FAILED
         self.notices = []
 
     async def begins(self) -> Assignment | None:
@@ -63,14 +64,14 @@ class Machine:
         frame = given.task.no
         self.rendered.append(frame)
         files = (OutputFile(f"{frame:04}.png", "cd" * 32, 9),)
+        remark = said(self.remark.format(frame), self.remark_code)
         updates = (
             TaskUpdate(attempt=format_id(given.attempt), files=files),
             TaskUpdate(
                 attempt=format_id(given.attempt),
                 task_status=TaskStatus.COMPLETED,
                 activity="Completed",
-                remarks=(self.remark.format(frame),) if self.remark else (),
-                notices=tuple(self.notices),
+                notices=(*self.notices, *([remark] if self.remark else [])),
             ),
         )
         manager = self.farm.manager
@@ -170,6 +171,7 @@ async def test_an_error_that_both_machines_have_had_does_not_protect_garbage(
     job = await farm.job(*[Task()] * 12, checkout=CHECKOUT)
     good, bad = Machine(farm, machines[0]), Machine(farm, machines[1])
     good.remark = bad.remark = "A texture is missing: a. Something may be missing in the frames."
+    good.remark_code = bad.remark_code = remarks.MISSING
     await bad.renders()
     bad.remark, bad.spoils = "", garbage  # its open Blender does not repeat the error
     while any([await machine.renders() for machine in (good, bad)]):

@@ -85,7 +85,7 @@ async def test_a_job_does_not_wait_for_a_preview_that_no_machine_has_disk_space_
     assert remarks == ((f"There is no preview video. “anna” says: {activity}",) if alone else ())
 
 
-async def test_the_message_of_a_completed_task_contains_its_times(farm: SmallFarm) -> None:
+async def test_the_facts_of_a_completed_task_are_not_read_from_its_words(farm: SmallFarm) -> None:
     await farm.job(Task())
     anna = await farm.worker()
     task = await farm.gets(anna)
@@ -97,4 +97,5 @@ async def test_the_message_of_a_completed_task_contains_its_times(farm: SmallFar
     )
     await farm.manager.dispatch.report(anna, task, report)
     (attempt,) = await farm.manager.job_reports.attempts(task)
-    assert attempt.message == "Completed with up to 1.20 GB of memory (rendering 2.50 s)"
+    assert attempt.message == report.activity
+    assert (attempt.completion.peak_bytes, attempt.completion.times) == (0, report.times)

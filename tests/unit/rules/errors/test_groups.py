@@ -4,11 +4,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from flamenco_p2p.common.notices import Notice, errors
 from flamenco_p2p.farm.ids import AttemptId, JobId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import Failure
 from flamenco_p2p.rules.errors import MAX_MESSAGE_LENGTH, group_errors, normalize_message
-from flamenco_p2p.rules.released_sentences import read_error
-from tests.unit.notices import IN_AN_EARLIER_FRAME
+from tests.unit.notices import error_of
 
 ANNA, BERTA = WorkerId(b"a" * 16), WorkerId(b"b" * 16)
 
@@ -48,10 +48,11 @@ def test_any_message_becomes_one_line_of_limited_length(message: str) -> None:
     assert normalize_message(message + "\n") == words
 
 
-def failure(no: int, message: str, worker: WorkerId = ANNA, at_ms: int = 0) -> Failure:
+def failure(no: int, why: str | Notice, worker: WorkerId = ANNA, at_ms: int = 0) -> Failure:
+    error = error_of(why) if isinstance(why, str) else why
     return Failure(
         task=TaskKey(JobId(bytes(16)), no), attempt=AttemptId(bytes([no, at_ms]) * 8),
-        worker=worker, ended_ms=at_ms, message=message, error=read_error(message),
+        worker=worker, ended_ms=at_ms, message=str(error), error=error,
     )  # fmt: skip
 
 
@@ -75,12 +76,12 @@ def test_the_most_frequent_group_comes_first() -> None:
     assert group_errors([]) == []
 
 
-CRASH = "Blender crashed (signal 6: aborted). (command exited abnormally with code -1)"
-LATER = [failure(no, f"Failed: {IN_AN_EARLIER_FRAME}{CRASH}") for no in (6, 8)]
+CRASH = error_of("Blender crashed (signal 6: aborted).", errors.CRASHED, exit_code=-1)
+LATER = [failure(no, CRASH.with_values(earlier=True)) for no in (6, 8)]
 
 
 def test_a_cause_comes_before_its_consequences_and_alone_has_advice() -> None:
-    cause, later = group_errors([*LATER, failure(5, f"Failed: {CRASH}")])
+    cause, later = group_errors([*LATER, failure(5, CRASH)])
     assert (cause.task_numbers, cause.text) == ("5", "Blender crashed (signal 6: aborted).")
     assert (later.is_consequence, later.remedy, bool(cause.remedy)) == (True, "", True)
 
@@ -92,7 +93,7 @@ def test_an_error_in_an_earlier_frame_that_is_not_of_the_job_is_a_cause() -> Non
 
 
 def test_the_earlier_frame_in_which_blender_crashed_is_named() -> None:
-    [group] = group_errors([failure(6, f"{LATER[0].message} (at frame 4)")])
+    [group] = group_errors([failure(6, LATER[0].error.with_values(frame=4))])
     assert group.text.endswith("This happened in an earlier frame that is needed: frame 4.")
 
 
@@ -105,7 +106,7 @@ def test_the_advice_for_a_crash_fits_the_machines_that_had_it() -> None:
 
 
 def test_a_crash_in_an_earlier_frame_counts_for_the_machines_that_have_had_it() -> None:
-    failures = [failure(5, f"Failed: {CRASH}"), failure(6, LATER[0].message, BERTA)]
+    failures = [failure(5, CRASH), failure(6, LATER[0].error, BERTA)]
     cause, _ = group_errors(failures, {ANNA: "anna", BERTA: "berta"}.__getitem__)
     assert cause.remedy.startswith("As anna and berta had this")
     of_clones, _ = group_errors(failures, lambda _: "node")
@@ -117,7 +118,7 @@ def test_a_crash_at_one_frame_is_the_same_in_other_words() -> None:
     failures = [
         Failure(
             task=TaskKey(JobId(bytes(16)), 7), attempt=AttemptId(worker), worker=worker,
-            ended_ms=1, message=message, error=read_error(message),
+            ended_ms=1, message=message, error=error_of(message, errors.CRASHED),
         )
         for worker, message in crashes.items()
     ]  # fmt: skip

@@ -3,34 +3,42 @@
 import pytest
 
 from flamenco_p2p.common.notices import Notice, errors, said
+from flamenco_p2p.rules.activities import quoted_error
 from flamenco_p2p.rules.errors import add_memory_use, join_errors, needs_new_file, remedy_for
-from flamenco_p2p.rules.released_sentences import read_error
-
-NEWER = "Blender cannot read /s/a.blend: it is damaged, or was saved by a newer Blender than this."
+from tests.unit.notices import error_of
 
 
 @pytest.mark.parametrize(
     ("message", "helps"),
     [
         ("write error: No space left on device", "disk"),
-        ("Blender said it saved /out/7.exr, but the file is incomplete: disk full?", "disk"),
-        (NEWER, "install the Blender"),
-        ("Blender cannot read /s/a.blend: it is not there, or cannot be opened.", "pack it into"),
         ("[Errno 2] No such file or directory: '/gpu/cuda/7.png'", "pack it into"),
-        ('cannot start "/opt/blender": no such file or directory on this machine', "variable"),
         ("Blender ran out of memory: its graphics card is too small for the scene.", "more memory"),
         ("CUDA error 700: illegal address", "graphics driver"),
         ("HIP error: invalid device function", "graphics driver"),
         ("[Errno 13] Permission denied: '/out/0007.png'", "let the user read"),
-        ("It stalled: no progress for 20 minutes, after 1 of 4 steps", "its log"),
-        ("It ran for 2 hours, longer than the limit of 1 hour", "fewer samples"),
         ("the ship sank", ""),
         ("", ""),
     ],
 )
 def test_common_errors_have_a_fitting_remedy(message: str, helps: str) -> None:
-    found = remedy_for(read_error(message))
+    found = remedy_for(quoted_error(message))
     assert helps in found if helps else found == ""
+
+
+@pytest.mark.parametrize(
+    ("error", "helps"),
+    [
+        (error_of("The file is incomplete: disk full?", errors.NOT_SAVED), "disk"),
+        (error_of("Blender cannot read /s/a.blend.", errors.DAMAGED_FILE), "install the Blender"),
+        (error_of("Blender cannot read /s/a.blend.", errors.MISSING_FILE), "pack it into"),
+        (error_of("/opt/blender: no such file or directory", errors.CANNOT_START), "variable"),
+        (error_of("It stalled", errors.STALLED), "its log"),
+        (error_of("It ran for 2 hours", errors.TIME_LIMIT), "fewer samples"),
+    ],
+)
+def test_the_code_of_an_error_chooses_its_remedy(error: Notice, helps: str) -> None:
+    assert helps in remedy_for(error)
 
 
 def test_memory_use_is_added_only_if_memory_ran_out() -> None:

@@ -2,14 +2,17 @@
 
 from msgspec.structs import replace
 
+from flamenco_p2p.common.notices import errors
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.files import Blob, Checkout
 from flamenco_p2p.farm.jobs import Job, Tally
 from flamenco_p2p.farm.statuses import JobStatus
+from flamenco_p2p.rules.activities import quoted_error
 from flamenco_p2p.rules.jobs.job_summary import job_summary
-from flamenco_p2p.rules.released_sentences import read_cause, read_error
+from tests.unit.notices import error_of
 from tests.unit.wire import examples as the
 
-NO_CAMERA = "All its tasks fail alike, on anna, bert: The scene “Shot” has no camera."
+NO_CAMERA = "All frames tried so far fail alike, on anna, bert: The scene “Shot” has no camera."
 
 
 def job(*, frames: int, per_task: int, tally: Tally, activity: str = "") -> Job:
@@ -19,16 +22,17 @@ def job(*, frames: int, per_task: int, tally: Tally, activity: str = "") -> Job:
     return replace(
         the.PLAIN_JOB, spec=replace(the.PLAIN_SPEC, settings=settings), tally=tally,
         status=JobStatus.FAILED if has_ended or activity else JobStatus.ACTIVE, activity=activity,
-        cause=read_cause(activity), error=read_error(activity) if activity else None,
+        error=quoted_error(activity) if activity else None,
         steps_total=frames + 1, steps_done=tally.done * per_task,
     )  # fmt: skip
 
 
 def test_a_stopped_job_says_why_and_what_helps() -> None:
     stopped = job(frames=40, per_task=1, tally=Tally(total=41, ready=40), activity=NO_CAMERA)
+    error = error_of("The scene “Shot” has no camera.", errors.NO_CAMERA, workers="anna, bert")
+    stopped = replace(stopped, cause=Cause.SCENE, error=error)
     summary = job_summary(stopped, machines=0)
-    why = NO_CAMERA.replace("its tasks", "frames tried so far")
-    assert summary.reason.startswith(f"{why} In Blender, choose the scene's camera")
+    assert summary.reason.startswith(f"{NO_CAMERA} In Blender, choose the scene's camera")
     assert summary.can_retry  # its file can be saved again in its place
     copied = replace(stopped.spec, checkout=Checkout(manifest=Blob("0" * 64, 1)))
     assert not job_summary(replace(stopped, spec=copied), machines=0).can_retry

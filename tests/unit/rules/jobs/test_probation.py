@@ -1,8 +1,8 @@
 """A worker that fails everything gets single tasks on trial, with growing pauses."""
 
 from flamenco_p2p.farm.ids import JobId, TaskKey
+from flamenco_p2p.rules.activities import quoted_error
 from flamenco_p2p.rules.jobs.retry_policy import NO_STREAK, FailureInARow, losing_streak
-from flamenco_p2p.rules.released_sentences import read_error
 
 JOB = JobId(bytes(16))
 
@@ -13,7 +13,7 @@ def failures(count: int, **more: bool) -> list[FailureInARow]:
         FailureInARow(
             task=TaskKey(JOB, no),
             ended_ms=1000 * no,
-            error=read_error(f"Failed: no library {no}"),
+            error=quoted_error(f"Failed: no library {no}"),
             **more,
         )
         for no in range(count, 0, -1)
@@ -38,7 +38,7 @@ def test_repeated_failures_of_one_task_are_one_failed_task() -> None:
 
 def test_people_learn_which_failure_is_the_most_frequent() -> None:
     odd = FailureInARow(
-        task=TaskKey(JOB, 9), ended_ms=9000, error=read_error("Failed: the disk is full")
+        task=TaskKey(JOB, 9), ended_ms=9000, error=quoted_error("Failed: the disk is full")
     )
     streak = losing_streak([odd, *failures(3, done_by_others=True)])
     assert streak.sentence == "It failed 3 times where others succeeded: no library 3."

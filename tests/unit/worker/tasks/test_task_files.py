@@ -21,7 +21,6 @@ from flamenco_p2p.farm.files import (
     TaskFolders,
 )
 from flamenco_p2p.farm.ids import TaskKey, format_id, format_task_id
-from flamenco_p2p.rules.released_sentences import read_return_cause
 from flamenco_p2p.system import drives
 from flamenco_p2p.transfers.disk_cache import DiskShareFull
 from flamenco_p2p.transfers.shared_storage import NotShared
@@ -150,7 +149,7 @@ async def test_the_manager_learns_that_a_task_is_requeued_because_of_the_storage
     provider = FakeFileProvider(tmp_path)
     provider.closed = error
     last = await last_update(farm, tmp_path, provider, "true")
-    assert read_return_cause(parse_task_update(encode(last)).cause, "") is cause
+    assert (parse_task_update(encode(last)).cause or None) is cause
 
 
 @pytest.mark.posix

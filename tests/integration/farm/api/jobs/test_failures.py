@@ -112,7 +112,7 @@ def test_a_job_of_which_no_task_can_be_completed_ends_soon(own_farm: Farm) -> No
                 worker.fails(worker.gets()["uuid"])
     shown = own_farm.job(job)
     assert shown["status"] == "failed"
-    assert "All its tasks fail alike" in shown["activity"]
+    assert "All frames tried so far fail alike" in shown["activity"]
 
 
 def test_requeueing_a_job_clears_its_blocklist_and_failures(own_farm: Farm) -> None:

@@ -22,6 +22,7 @@ ATTEMPTS = {
         {
             "id": UUID, "worker": TASK_WORKER, "started": INSTANT, "ended?": INSTANT,
             "seconds": float, "outcome": str, "epoch": int, "message": str,
+            "error?": {"code": str, "values": dict},
         }
     ],
 }  # fmt: skip
@@ -115,15 +116,10 @@ def test_the_share_of_rendering_is_known_only_from_workers_that_report_times(
     own_farm.made_to_measure({}, {})
     first = worker.gets()
     times = {"rendering": 30, "saving": 0.25}  # more than the attempt took
-    done = {"taskStatus": "completed", "activity": "Completed. A texture is missing."}
-    worker.report(first["uuid"], **done, times=times).says(204)
+    worker.report(first["uuid"], taskStatus="completed", times=times).says(204)
     path = f"/jobs/{first['job']}/machine-time"
     time = fits(ours(own_farm, path), MACHINE_TIME)
     assert (time["rendering"], time["summary"]) == (1, "100 % of it rendering")
-    (attempt,) = ours(own_farm, f"/tasks/{first['uuid']}/attempts")["attempts"]
-    assert attempt["message"] == (
-        "Completed (rendering 30.00 s, saving 0.25 s). A texture is missing."
-    )
     worker.does()  # without times, as Flamenco's own worker
     time = fits(ours(own_farm, path), MACHINE_TIME)
     assert "unknown" in time["uses"]

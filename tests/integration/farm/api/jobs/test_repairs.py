@@ -5,20 +5,20 @@ from typing import Any
 
 import pytest
 
+from flamenco_p2p.common.notices import Notice, errors
 from tests.integration.farm.api.requests import Farm, Worker
+from tests.unit.notices import error_of
 
-CARD = (
-    "Failed: The graphics card or its driver failed while Blender was rendering "
-    "(command exited abnormally with code 1)."
-)
-TOO_LONG = "It ran for 2h, longer than the limit of 1h"
-NO_MEMORY = "Failed: CUDA error: out of memory"
+CARD = error_of("The graphics card or its driver failed while Blender was rendering.", exit_code=1)
+TOO_LONG = error_of("It ran for 2h, longer than the limit of 1h", errors.TIME_LIMIT)
+NO_CAMERA = error_of("The scene has no camera.", errors.NO_CAMERA)
+NO_MEMORY = "CUDA error: out of memory"
 CPU = {"kind": "cpu", "label": "Render on CPUs"}
 SAMPLES = {"kind": "samples", "label": "Render with half the samples"}
 AGAIN = {"kind": "again", "label": "Look for the file again"}
 
 
-def failed_job(farm: Farm, worker: Worker, message: str, **fields: Any) -> str:
+def failed_job(farm: Farm, worker: Worker, message: str | Notice, **fields: Any) -> str:
     """Return a job of which one task is completed and the other one has failed."""
     settings = {"tasks": json.dumps([{}, {}]), "blendfile": "/farm/shot.blend"}
     job = str(farm.submit(**{"type": "made-to-measure", "settings": settings} | fields)["id"])
@@ -27,9 +27,9 @@ def failed_job(farm: Farm, worker: Worker, message: str, **fields: Any) -> str:
     return job
 
 
-def fail(farm: Farm, worker: Worker, job: str, message: str) -> None:
+def fail(farm: Farm, worker: Worker, job: str, message: str | Notice) -> None:
     while farm.job(job)["status"] != "failed":
-        worker.report(worker.gets()["uuid"], taskStatus="failed", activity=message).says(204)
+        worker.fails(worker.gets()["uuid"], message)
 
 
 def errors_of(farm: Farm, job: str) -> Any:
@@ -58,7 +58,7 @@ def test_a_repair_removes_the_cause_and_runs_only_what_is_missing(own_farm: Farm
 
 def test_errors_need_no_advice_once_their_tasks_are_completed(own_farm: Farm) -> None:
     worker = own_farm.worker()
-    job = failed_job(own_farm, worker, "Failed: The scene has no camera.")
+    job = failed_job(own_farm, worker, NO_CAMERA)
     (error,) = errors_of(own_farm, job)
     assert error["remedy"]
     own_farm.set_job(job, "requeueing").says(204)
@@ -74,7 +74,7 @@ def test_a_repair_that_did_not_help_is_not_offered_again(own_farm: Farm) -> None
     job = failed_job(own_farm, worker, CARD)
     own_farm.ask("POST", f"/api/p2p/v1/jobs/{job}/repair", {"kind": "cpu"}).says(204)
     while own_farm.job(job)["status"] != "failed":
-        worker.report(worker.gets()["uuid"], taskStatus="failed", activity=CARD).says(204)
+        worker.fails(worker.gets()["uuid"], CARD)
     assert "repair" not in own_farm.job(job)["summary"]
     assert [one["repair"] for one in errors_of(own_farm, job)] == [None]
 
@@ -82,15 +82,15 @@ def test_a_repair_that_did_not_help_is_not_offered_again(own_farm: Farm) -> None
 @pytest.mark.parametrize(
     ("message", "repair"),
     [
-        ("Failed: Blender cannot read /a/b.blend: it is not there, or …", AGAIN),
+        (error_of("Blender cannot read /a/b.blend.", errors.MISSING_FILE), AGAIN),
         (TOO_LONG, SAMPLES),
-        ("Failed: The scene has no camera.", None),  # and nobody knows one
-        ("Failed: it broke", None),
-        ("Failed: Blender crashed at /film/gpu/shot.blend", None),  # a folder may have any name
+        (NO_CAMERA, None),  # and nobody knows one
+        ("it broke", None),
+        ("Blender crashed at /film/gpu/shot.blend", None),  # a folder may have any name
     ],
 )
 def test_a_failure_offers_only_what_helps(
-    own_farm: Farm, message: str, repair: dict[str, str] | None
+    own_farm: Farm, message: str | Notice, repair: dict[str, str] | None
 ) -> None:
     job = failed_job(own_farm, own_farm.worker(), message)
     assert own_farm.job(job)["summary"].get("repair") == repair
@@ -107,7 +107,7 @@ def test_a_failure_offers_only_what_helps(
     ],
 )
 def test_samples_and_textures_are_reduced_until_it_is_enough_or_nothing_is_left(
-    own_farm: Farm, message: str, given: dict[str, int], name: str, values: list[object]
+    own_farm: Farm, message: str | Notice, given: dict[str, int], name: str, values: list[object]
 ) -> None:
     worker = own_farm.worker()
     job = failed_job(own_farm, worker, message, overrides=given)
@@ -131,7 +131,7 @@ def test_a_job_without_samples_is_not_offered_fewer(own_farm: Farm, fields: dict
 def test_a_task_that_is_tried_again_by_itself_needs_no_repair(own_farm: Farm) -> None:
     worker = own_farm.worker()
     job = own_farm.made_to_measure({}, {})
-    worker.report(worker.gets()["uuid"], taskStatus="failed", activity=CARD).says(204)
+    worker.fails(worker.gets()["uuid"], CARD)
     assert [one["repair"] for one in errors_of(own_farm, job)] == [None]
     own_farm.ask("POST", f"/api/p2p/v1/jobs/{job}/repair", {"kind": "cpu"}).says(409)
 
@@ -160,7 +160,7 @@ def test_a_failure_needs_attention_until_a_person_dismisses_it(own_farm: Farm) -
     own_farm.set_job(job, "requeueing").says(204)
     own_farm.ask("POST", f"/api/p2p/v1/jobs/{job}/dismiss").says(409)
     while own_farm.job(job)["status"] != "failed":
-        worker.report(worker.gets()["uuid"], taskStatus="failed", activity=CARD).says(204)
+        worker.fails(worker.gets()["uuid"], CARD)
     assert needs_attention(own_farm, job)  # it has failed again
 
 

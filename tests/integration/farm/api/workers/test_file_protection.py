@@ -1,4 +1,4 @@
-"""People's files in a shared folder survive workers that overwrite them in place."""
+"""People's files in a shared folder survive Flamenco's workers, which overwrite them in place."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,7 +12,7 @@ from flamenco_p2p.common.results.writer import Writer
 from tests.integration.farm.api.requests import Farm, Worker
 from tests.support.hanging_drive import hanging
 
-FLAMENCO, OLDER, CURRENT = "3.8.5", "flamenco-p2p 0.4.0", f"flamenco-p2p {__version__} (temporary)"
+FLAMENCO, OWN = "3.8.5", f"flamenco-p2p {__version__} (temporary)"
 
 
 @dataclass
@@ -55,12 +55,11 @@ def shot(own_farm: Farm, tmp_path: Path) -> Shot:
     return Shot(own_farm, out)
 
 
-@pytest.mark.parametrize("software", [FLAMENCO, OLDER])
-def test_frames_and_passes_are_copied_before_their_task_is_given_out(shot: Shot, software) -> None:
+def test_frames_and_passes_are_copied_before_their_task_is_given_out(shot: Shot) -> None:
     shot.submit(frames="1-3", chunk_size=2, other_files="matte_####.png")
     shot.save("0001.png", "0002.png", "0003.png", "matte_0002.png", "matte_0003.png")
     set_output_mark(str(shot.out / "0001.png"))
-    shot.worker(software).gets()
+    shot.worker().gets()
     assert shot.backups() == {"0002.png.old": "painted", "matte_0002.png.old": "painted"}
     assert (shot.out / "0002.png").read_text() == "painted"
 
@@ -68,7 +67,7 @@ def test_frames_and_passes_are_copied_before_their_task_is_given_out(shot: Shot,
 def test_a_worker_that_decides_by_itself_needs_no_copies(shot: Shot) -> None:
     shot.submit()
     shot.save("0001.png")
-    shot.worker(CURRENT).gets()
+    shot.worker(OWN).gets()
     assert shot.backups() == {}
 
 
@@ -152,11 +151,11 @@ def test_a_task_whose_file_cannot_be_copied_is_left_to_other_workers(shot: Shot)
     shot.worker().ask().says(204)
     (task,) = shot.farm.tasks(job)
     assert "no copy of it can be kept" in shot.farm.task(task["id"])["activity"]
-    assert shot.worker(CURRENT).gets()["uuid"] == task["id"]
+    assert shot.worker(OWN).gets()["uuid"] == task["id"]
 
 
 def test_a_drive_that_hangs_delays_only_the_task_that_needs_it(shot: Shot) -> None:
-    job, older, current = shot.submit(), shot.worker(), shot.worker(CURRENT)
+    job, of_flamenco, own = shot.submit(), shot.worker(), shot.worker(OWN)
     with hanging(shot.out):
-        older.ask().says(204)
-        assert current.gets()["job"] == job
+        of_flamenco.ask().says(204)
+        assert own.gets()["job"] == job

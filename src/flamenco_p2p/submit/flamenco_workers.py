@@ -1,7 +1,6 @@
-"""Protect people's files in a shared folder from workers that overwrite them in place.
+"""Protect people's files in a shared folder from Flamenco's workers, which overwrite in place.
 
-The manager does the same before each task. But the manager may itself be an older release, or may
-not see the folder.
+The manager does the same before each task, but it may not see the folder.
 """
 
 import asyncio
@@ -10,12 +9,12 @@ from flamenco_p2p import routes
 from flamenco_p2p.client.base_client import AnyJson
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.common.frames.output_files import overwritten_files
-from flamenco_p2p.common.results.careful_writers import is_careful_worker
+from flamenco_p2p.common.results.own_workers import is_own_worker
 from flamenco_p2p.files.protection import protect
 from flamenco_p2p.rules.frames.frame_ranges import InvalidFrames, listed_frames
 
 
-async def protect_from_older_workers(job: AnyJson, url: str) -> None:
+async def protect_from_flamenco_workers(job: AnyJson, url: str) -> None:
     """Back up people's files that a new job would replace, if any worker would overwrite them.
 
     Workers that are off count, as they may be back in time. Raises `FarmError`.
@@ -24,7 +23,7 @@ async def protect_from_older_workers(job: AnyJson, url: str) -> None:
         return
     async with FarmClient(url) as farm:
         listed = await farm.call(routes.FETCH_WORKERS)
-    if not all(is_careful_worker(one.version) for one in listed.workers):
+    if not all(is_own_worker(one.version) for one in listed.workers):
         await protect(paths)
 
 

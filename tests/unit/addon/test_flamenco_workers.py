@@ -1,4 +1,4 @@
-"""Without a node on its machine, the add-on itself protects files from older workers."""
+"""Without a node on its machine, the add-on itself protects files from Flamenco's workers."""
 
 from pathlib import Path
 from types import SimpleNamespace
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.on_windows
 
 
 @pytest.mark.parametrize(
-    ("software", "backups"), [("flamenco-p2p 0.5.0", []), ("flamenco-p2p 0.4.0", ["0002.png.old"])]
+    ("software", "backups"), [("flamenco-p2p 0.6.0", []), ("3.8.5", ["0002.png.old"])]
 )
 def test_a_retouch_is_copied_if_a_worker_would_overwrite_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, software: str, backups: list[str]
