@@ -78,7 +78,6 @@ class OpenedFile(Struct, frozen=True, array_like=True):
 class Completion(Struct, frozen=True, omit_defaults=True):
     """`peak_bytes`: 0 if unknown; `times`: None if unknown; `notices`: what the result lacks.
 
-    `remarks`: the same for older versions; only `rules/released_sentences` reads and writes it.
     `holds`: without its lists. `skipped`: how many of its frames existed already, as after an
     interruption. `undivided`: its slices have made nothing, as their image cannot be divided.
     `reads`: what its scripts have looked for besides the copied files. `kept`: its only frame is
@@ -88,7 +87,6 @@ class Completion(Struct, frozen=True, omit_defaults=True):
 
     peak_bytes: int = 0
     times: TaskTimes | None = None
-    remarks: str = ""
     holds: HoldReport | None = None
     skipped: int = 0
     undivided: bool = False

@@ -29,7 +29,7 @@ QUIET_S = 11.0  # delivery looks at everything again in this time
 LONG_QUIET_S = 65.0  # in each tenth run, for the checks that are rarer
 PATIENCE_S = 100.0  # without any change, until a law counts as broken
 LONGEST_S = 600.0
-UPDATE_S = 5.0
+REPAIR_S = 5.0
 
 
 class Outcome(NamedTuple):
@@ -76,14 +76,14 @@ class World:
         self.network.join()
         for machine in self.firewalls.lasting():
             await laws.check_stalled_jobs([one.node for one in self.machines], machine, self.record)
-            await self._update(machine)
+            await self._repair(machine)
         await self._check_at_rest()
 
-    async def _update(self, machine):
-        """Restart a machine with a version that calls back."""
-        self.record.say("*", f"update on {machine.name}")
+    async def _repair(self, machine):
+        """Restart a machine so that its call backs work."""
+        self.record.say("*", f"repair of {machine.name}")
         self.network.change(machine.crash)
-        await asyncio.sleep(UPDATE_S)
+        await asyncio.sleep(REPAIR_S)
         self.firewalls.walls[machine] = self.firewalls.walls[machine]._replace(calls_back=True)
         self.network.change(machine.start)
 

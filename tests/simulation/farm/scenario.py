@@ -43,7 +43,7 @@ class Plan(NamedTuple):
 
 
 class Wall(NamedTuple):
-    """A firewall that drops some machines' calls. An older node behind it never calls back."""
+    """A firewall that drops some machines' calls. Call backs through it may fail, too."""
 
     against: tuple[str, ...]
     calls_back: bool

@@ -10,6 +10,7 @@ import msgspec
 from flamenco_p2p.common.errors import Conflict, Refused
 from flamenco_p2p.common.text import normalize_name
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.ids import JobId, TagId, parse_id
 from flamenco_p2p.farm.jobs import JobSpec
 from flamenco_p2p.farm.journal import requested_by
@@ -21,7 +22,7 @@ from flamenco_p2p.farm.statuses import (
 )
 from flamenco_p2p.manager.context import ManagerPart
 from flamenco_p2p.manager.work.updates import TaskLogNotes
-from flamenco_p2p.rules.released_sentences import read_cause, read_error
+from flamenco_p2p.rules.activities import quoted_error
 from flamenco_p2p.system.background import run_together
 from flamenco_p2p.wire.migration import JobImportStep, MovedJob, MovedTask, TaskOutcome
 
@@ -78,14 +79,14 @@ class JobImports(ManagerPart):
             await run_together(end(task) for task in outcomes if task.status in _OUTCOMES)
 
     async def _set_status(self, job: JobId, moved: MovedJob) -> None:
-        # Flamenco stores only a sentence about a job's status, also for jobs that were exported.
-        activity, cause = moved.activity, read_cause(moved.activity)
+        # Flamenco stores only a sentence about a job's status.
+        activity, cause = moved.activity, Cause.OTHER
         if (desired := _DESIRED.get(moved.status)) is not None:
             await self._proposer.propose(
                 jd.SetDesiredState(job=job, desired=desired, activity=activity, cause=cause)
             )
         elif moved.status is JobStatus.FAILED:
-            error = read_error(activity) if activity else None
+            error = quoted_error(activity) if activity else None
             failure = jd.FailJob(job=job, epoch=1, activity=activity, cause=cause, notice=error)
             await self._proposer.propose(failure)
             # People have seen the failure in Flamenco.

@@ -22,10 +22,10 @@ from flamenco_p2p.farm.statuses import (
     TaskStatus,
     WorkerStatus,
 )
+from flamenco_p2p.rules.activities import failed_activity, quoted_error
 from flamenco_p2p.rules.jobs.job_sets import is_same_combination
 from flamenco_p2p.rules.jobs.status import task_status
 from flamenco_p2p.rules.journal import JOB_END_ACTIONS, job_end_id
-from flamenco_p2p.rules.released_sentences import failed_task_activity, read_error
 from flamenco_p2p.store import schema
 from flamenco_p2p.store.database import queries
 from flamenco_p2p.store.fields import Table, statement
@@ -307,8 +307,8 @@ class UnitOfWork:
             first = self.db.execute(TASKS["first_failure"], (job.id,)).fetchone()
             activity, cause = first or ("", "")
             # A task that a person has failed, or an imported one, has only a text.
-            error = schema.NOTICE.read(cause) or read_error(activity)
-            job.set_activity(failed_task_activity(activity), Cause.FAILED_TASK, error)
+            error = schema.NOTICE.read(cause) or quoted_error(activity)
+            job.set_activity(failed_activity(activity), Cause.FAILED_TASK, error)
         elif status is JobStatus.COMPLETED:
             for (id_,) in self.db.execute(JOBS["failed_before"], (job.id,)).fetchall():
                 earlier = self.job(JobId(id_))

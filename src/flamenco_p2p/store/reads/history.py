@@ -31,7 +31,6 @@ from flamenco_p2p.rules.jobs.waiting_facts import Dependency, TaskFacts
 from flamenco_p2p.rules.plan.runs import Position
 from flamenco_p2p.rules.queue.shares import HISTORY_S, SLOT_S, Ledger, PastWork, account_of, recount
 from flamenco_p2p.rules.queue.waiting import FrameGate, Unfinished
-from flamenco_p2p.rules.released_sentences import read_completion, separate_remarks
 from flamenco_p2p.rules.workers import timeline
 from flamenco_p2p.store import schema
 from flamenco_p2p.store.database import queries
@@ -77,13 +76,13 @@ class TaskHistory(Reads):
     @cached_query
     def completion_remarks(
         self, db: sqlite3.Connection, job: JobId
-    ) -> list[tuple[WorkerId | None, Notice]]:
+    ) -> list[tuple[WorkerId, Notice]]:
         """Return the remarks of a job's finished tasks about what their results lack.
 
         Each remark comes with the worker that has made it.
         """
         rows = db.execute(HISTORY["remarks"], (job,))
-        return [(by, one) for by, *row in rows for one in _remarks(*row)]
+        return [(by, one) for by, text in rows for one in schema.COMPLETION.read(text).notices]
 
     @query
     def script_reads(self, db: sqlite3.Connection, job: JobId) -> set[Read]:
@@ -305,13 +304,6 @@ class TaskHistory(Reads):
 
 def _cause(stored: str, message: str) -> Notice:
     return schema.NOTICE.read(stored) or said(message)
-
-
-def _remarks(completion: str | None, activity: str) -> Sequence[Notice]:
-    if completion is not None:
-        return schema.COMPLETION.read(completion).notices
-    # A task that was imported from Flamenco has only the text that its worker has reported there.
-    return [part for one in read_completion(activity).notices for part in separate_remarks(one)]
 
 
 def overridden_ms(db: sqlite3.Connection, job: JobId) -> int:

@@ -8,12 +8,11 @@ SELECT attempts.attempt_id, attempts.worker_id, attempts.job_id, attempts.task_n
 SELECT attempt_id, epoch, worker_id, started_ms, ended_ms, outcome, message, completion, attempts.cause
   FROM attempts WHERE job_id = ? AND task_no = ? AND NOT @is_kept ORDER BY started_ms, attempt_id
 -- name: remarks
--- An imported task has no attempt; its activity is the message of the one that completed it.
-SELECT attempts.worker_id, completion, activity
-  FROM tasks LEFT JOIN attempts
+SELECT attempts.worker_id, completion
+  FROM tasks CROSS JOIN attempts
     ON attempts.job_id = tasks.job_id AND attempts.task_no = tasks.task_no
    AND attempts.epoch = tasks.epoch AND outcome = 'completed'
- WHERE tasks.job_id = ? AND state = 3 AND (completion IS NULL OR json_extract(nullif(completion, ''), '$.notices') IS NOT NULL)
+ WHERE tasks.job_id = ? AND state = 3 AND json_extract(nullif(completion, ''), '$.notices') IS NOT NULL
    AND @is_counted
  ORDER BY tasks.task_no
 -- name: reads

@@ -62,14 +62,14 @@ def test_a_job_that_is_late_has_only_the_finish_time_of_its_deadline() -> None:
 
 
 def test_a_job_that_has_stopped_does_not_say_that_it_was_resumed() -> None:
-    def first_line(status: str, activity: str) -> str:
-        more = {"status": status, "activity": activity}
-        return next(detail_lines(as_record(JOB | more, JobReport)))
+    def is_shown(status: str, cause: str) -> bool:
+        more = {"status": status, "cause": cause, "activity": "Why not"}
+        return next(detail_lines(as_record(JOB | more, JobReport))).endswith("Why not")
 
-    assert first_line("active", "Resumed: why not").endswith("Resumed: why not")
-    assert first_line("canceled", "Canceled: lunch").endswith("Canceled: lunch")
-    assert first_line("canceled", "Resumed: why not").endswith("frames.")
-    assert first_line("paused", "Requeued on the page").endswith("frames.")
+    assert is_shown("active", "resumed")
+    assert is_shown("canceled", "canceled")
+    assert not is_shown("canceled", "resumed")
+    assert not is_shown("paused", "resumed")
 
 
 def test_a_missing_estimate_is_explained() -> None:

@@ -57,7 +57,7 @@ DEVICES = RenderDevices(
     cards=(GraphicsCard(type="HIP", name="Radeon", memory_mib=9),), problem="problem",
     eevee=Drawing.IMPOSSIBLE, eevee_problem="another",
 )  # fmt: skip
-COMPLETION = Completion(1, TaskTimes(2.0, 3.0, 4.0, 5.0, 6.0), "remarks")
+COMPLETION = Completion(1, TaskTimes(2.0, 3.0, 4.0, 5.0, 6.0))
 BLENDER = InstalledBlender(major=5, minor=0, patch=1, kind="embedded")
 
 # One example of each decision, with a different value in every field. If a decision gets a new
