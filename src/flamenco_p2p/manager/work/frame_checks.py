@@ -1,8 +1,7 @@
 """Tracks the frames of jobs that look wrong; `second_attempts` renders them again.
 
 These frames follow from stored thumbnails and from *verdicts*, which say which of two renderings is
-right. So a new manager finds the same frames. While the farm's tables are older than `VERDICTS`,
-verdicts are not stored and are lost with the manager.
+right. So a new manager finds the same frames.
 """
 
 import asyncio

@@ -1,7 +1,7 @@
 """Notice which machines have gone, and remember when workers slept or were away.
 
 The manager decides who is absent and tells the members, so that all nodes say the same. A member
-decides for itself while the manager is gone, or is too old to tell it.
+decides for itself while the manager is gone.
 """
 
 from collections import deque

@@ -138,3 +138,8 @@ def parse_attempt_message(attempt: Row) -> Row:
     if stored is not None or completion != Completion():
         changes["completion"] = json.encode(completion).decode()
     return changes
+
+
+def parse_journal_detail(entry: Row) -> Row:
+    deed, detail = sentences.read_deed(entry["deed"], entry["detail"])
+    return {"deed": deed, "detail": detail}

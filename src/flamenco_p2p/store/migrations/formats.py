@@ -63,7 +63,11 @@ MIGRATIONS: Final = {
     ),
     18: Migration(),  # Only the JSON of completions has new fields.
     19: Migration(
-        rows={"jobs": conversions.parse_job_texts, "attempts": conversions.parse_attempt_message}
+        rows={
+            "jobs": conversions.parse_job_texts,
+            "attempts": conversions.parse_attempt_message,
+            "journal": conversions.parse_journal_detail,
+        }
     ),
 }
 

@@ -12,6 +12,7 @@ import msgspec
 from flamenco_p2p.common.notices import Notice, Value, causes, errors, remarks, said, warnings
 from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.completion import Completion, TaskTimes
+from flamenco_p2p.farm.hooks import HOOK_PREFIX, PROVIDER
 from flamenco_p2p.rules.errors import join_errors, normalize_message
 
 
@@ -184,3 +185,22 @@ def _separate_remarks(remark: Notice) -> list[Notice]:
     missing = [said(one[0].strip(), remarks.MISSING).with_values(path=one[1]) for one in files]
     rest = _MISSING_FILE.sub("", text).strip()
     return [*missing, _read_remark(rest)] if rest else missing
+
+
+# --- The journal
+
+
+def read_deed(deed: str, detail: str) -> tuple[str, str]:
+    """Return today's deed and detail of an entry. Hooks and updates were listed as settings."""
+    if deed == "provider" and detail.startswith("stopped requesting machines"):
+        return "provider-stopped", detail
+    if deed != "settings" or "," in detail:
+        return deed, detail
+    key, _, change = detail.partition(" ")
+    if key.startswith(HOOK_PREFIX):
+        hook = key.removeprefix(HOOK_PREFIX)
+        verb = "deleted" if change.startswith("back ") else "saved"
+        return (f"provider-{verb}", "") if hook == PROVIDER else (f"hook-{verb}", hook)
+    if key == "update_to" and (found := re.match(r"to (\S+)", change)):
+        return ("update-stopped", "") if found[1] == "stopped" else ("update-requested", found[1])
+    return deed, detail
