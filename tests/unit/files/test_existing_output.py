@@ -204,7 +204,7 @@ def test_the_unmarked_frames_of_an_older_version_are_still_the_farms(tmp_path: P
         (home := OutputFolder(tmp_path, homes)).put("0001.png", "old", FIRST)
     (home.folder / "0001.png").touch()
     with closing(sqlite3.connect(tmp_path / "homes.db")) as db:
-        db.executescript("DROP TABLE contents; DROP TABLE written")
+        db.executescript("DROP TABLE contents; DROP TABLE written; PRAGMA user_version = 4")
     with closing(OutputFolders(tmp_path / "homes.db")) as homes:
         home = OutputFolder(tmp_path, homes)
         assert look(home) == []

@@ -85,7 +85,7 @@ def test_files_of_older_versions_belong_to_the_jobs_of_that_time(tmp_path: Path)
 
 
 @pytest.mark.parametrize("version", [2, 4])
-def test_released_files_keep_their_other_names_and_stay_readable_for_0_2(tmp_path, version):
+def test_released_files_keep_their_other_names(tmp_path, version):
     names = {"a (farm)/1.png": "a (farm)/1 (farm 2).png", "2": "2 (farm)", "3.png": "3.png"}
     scripts = queries("homes", "migration")
     with closing(sqlite3.connect(tmp_path / "homes.db", isolation_level=None)) as db:
@@ -98,8 +98,6 @@ def test_released_files_keep_their_other_names_and_stay_readable_for_0_2(tmp_pat
         for own, given in names.items():
             assert folders.delivered_as(tmp_path, own) == {own: set(), given: {OLD}}
         assert folders.renamed() == {}, "their notices have ended with the older program"
-    with closing(sqlite3.connect(tmp_path / "homes.db")) as db:
-        assert db.execute("PRAGMA user_version").fetchone() == (4,)
 
 
 def test_other_names_are_forgotten_with_their_files(tmp_path):

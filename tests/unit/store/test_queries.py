@@ -15,8 +15,7 @@ from flamenco_p2p.store.tables import open_tables
 # Those for the database of Flamenco's manager run in the tests of `import` and `export`.
 NOUNS = sorted({path.stem for path in (database.HERE / "sql").glob("*.sql")} - {"flamenco"})
 NAMES = [(noun, name) for noun in NOUNS for name in queries(noun)]
-NAMES.remove(("homes", "other_names_table"))  # these have run when the file is open
-NAMES.remove(("homes", "contents_table"))
+NAMES.remove(("homes", "other_names_table"))  # it has run when the file is open
 # All others belong to the farm's database.
 ELSEWHERE = {kind: kind for kind in database.LOCAL_KINDS}
 

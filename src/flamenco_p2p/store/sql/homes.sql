@@ -36,6 +36,37 @@ CREATE TABLE keys (key BLOB PRIMARY KEY) WITHOUT ROWID, STRICT;
 CREATE TABLE lost_folders (
     job TEXT PRIMARY KEY, folder TEXT NOT NULL, at_ms INTEGER NOT NULL
 ) WITHOUT ROWID, STRICT;
+-- migration: 5
+-- A file of version 4 may have some of these tables already.
+-- Results of canceled or deleted jobs whose names were taken. The farm counts them as delivered.
+CREATE TABLE IF NOT EXISTS withheld (job BLOB, path TEXT, PRIMARY KEY (job, path)) WITHOUT ROWID, STRICT;
+-- Jobs to which people have gone back. `rank_ms` takes the place of the job's creation time when it is
+-- decided whose files replace whose. `is_done`: all its results have returned.
+CREATE TABLE IF NOT EXISTS reverts (
+    job BLOB PRIMARY KEY, rank_ms INTEGER NOT NULL, is_done INTEGER NOT NULL
+) WITHOUT ROWID, STRICT;
+-- The beginnings of the digests of all results that this node has written, and of people's retouches that
+-- jobs have kept as results. They outlast jobs and folders, as people move their projects.
+CREATE TABLE IF NOT EXISTS contents (digest BLOB PRIMARY KEY, is_retouch INTEGER NOT NULL) WITHOUT ROWID, STRICT;
+INSERT OR IGNORE INTO contents (digest, is_retouch)
+SELECT CAST(substr(sha, 1, 32) AS BLOB), 0 FROM delivered WHERE NOT EXISTS (SELECT 1 FROM contents);
+-- The state of each file just after this node has written it. `inode` is a text, as it may have 128 bits.
+CREATE TABLE IF NOT EXISTS written (
+    folder TEXT NOT NULL, path TEXT NOT NULL, sha TEXT NOT NULL, size INTEGER NOT NULL,
+    mtime_ns INTEGER NOT NULL, inode TEXT NOT NULL, PRIMARY KEY (folder, path)
+) WITHOUT ROWID, STRICT;
+-- The writer's record of each place of a picture (`common/results/places`). `folder` is the one
+-- that has the file itself.
+CREATE TABLE IF NOT EXISTS places (
+    folder TEXT NOT NULL, name TEXT NOT NULL, record TEXT NOT NULL, PRIMARY KEY (folder, name)
+) WITHOUT ROWID, STRICT;
+-- The picture under each retouch that a job has kept as its result. `digest`: as in `contents`.
+CREATE TABLE IF NOT EXISTS retouched_pictures (digest BLOB PRIMARY KEY, picture TEXT NOT NULL) WITHOUT ROWID, STRICT;
+-- The retouches that an attempt at a final video has got instead of the job's results.
+CREATE TABLE IF NOT EXISTS video_retouches (
+    job BLOB NOT NULL, attempt TEXT NOT NULL, path TEXT NOT NULL, sha TEXT NOT NULL, size INTEGER NOT NULL,
+    PRIMARY KEY (job, attempt, path)
+) WITHOUT ROWID, STRICT;
 
 -- name: other_names_table
 -- Results that are at `path` instead of their `own_name`. `is_news`: the name was taken, and
@@ -125,9 +156,6 @@ INSERT OR REPLACE INTO other_names (folder, own_name, path, job, is_news) VALUES
 SELECT job, folder, min(path) FROM other_names WHERE is_news GROUP BY job
 -- name: dismiss_news
 UPDATE other_names SET is_news = 0 WHERE job = ?
--- name: withheld_table
--- Results of canceled or deleted jobs whose names were taken. The farm counts them as delivered.
-CREATE TABLE IF NOT EXISTS withheld (job BLOB, path TEXT, PRIMARY KEY (job, path)) WITHOUT ROWID, STRICT
 -- name: withhold
 INSERT OR IGNORE INTO withheld (job, path) SELECT ?, value FROM json_each(?)
 -- name: end_withholding
@@ -136,12 +164,6 @@ DELETE FROM withheld WHERE job = ? AND path IN (SELECT value FROM json_each(?))
 SELECT job, min(path) FROM withheld GROUP BY job
 -- name: withheld_paths
 SELECT path FROM withheld WHERE job = ?
--- name: reverts_table
--- Jobs to which people have gone back. `rank_ms` takes the place of the job's creation time when it is
--- decided whose files replace whose. `is_done`: all its results have returned.
-CREATE TABLE IF NOT EXISTS reverts (
-    job BLOB PRIMARY KEY, rank_ms INTEGER NOT NULL, is_done INTEGER NOT NULL
-) WITHOUT ROWID, STRICT
 -- name: begin_revert
 INSERT OR REPLACE INTO reverts (job, rank_ms, is_done)
 SELECT ?1, max(?2, coalesce(max(rank_ms), 0)) + 1, 0 FROM reverts
@@ -157,54 +179,26 @@ DELETE FROM reverts WHERE job = ?
 DELETE FROM other_names WHERE (folder, path) NOT IN (SELECT folder, path FROM delivered)
 -- name: folders
 SELECT folder FROM homes UNION SELECT folder FROM delivered
--- name: contents_table
--- The beginnings of the digests of all results that this node has written, and of people's retouches that
--- jobs have kept as results. They outlast jobs and folders, as people move their projects.
-CREATE TABLE contents (digest BLOB PRIMARY KEY, is_retouch INTEGER NOT NULL) WITHOUT ROWID, STRICT
--- name: contents_of_older_versions
-INSERT OR IGNORE INTO contents (digest, is_retouch) SELECT short_digest(sha), 0 FROM delivered
 -- name: add_content
 INSERT OR IGNORE INTO contents (digest, is_retouch) VALUES (?, ?)
 -- name: is_retouch
 SELECT is_retouch FROM contents WHERE digest = ?
--- name: written_table
--- The state of each file just after this node has written it. `inode` is a text, as it may have 128 bits.
-CREATE TABLE IF NOT EXISTS written (
-    folder TEXT NOT NULL, path TEXT NOT NULL, sha TEXT NOT NULL, size INTEGER NOT NULL,
-    mtime_ns INTEGER NOT NULL, inode TEXT NOT NULL, PRIMARY KEY (folder, path)
-) WITHOUT ROWID, STRICT
 -- name: add_written
 INSERT OR REPLACE INTO written (folder, path, sha, size, mtime_ns, inode) VALUES (?, ?, ?, ?, ?, ?)
 -- name: written
 SELECT sha, size FROM written WHERE folder = ? AND path = ? AND size = ? AND mtime_ns = ? AND inode = ?
 -- name: forget_written
 DELETE FROM written WHERE folder = ? AND path = ?
--- name: places_table
--- The writer's record of each place of a picture (`common/results/places`). `folder` is the one
--- that has the file itself.
-CREATE TABLE IF NOT EXISTS places (
-    folder TEXT NOT NULL, name TEXT NOT NULL, record TEXT NOT NULL, PRIMARY KEY (folder, name)
-) WITHOUT ROWID, STRICT
 -- name: places
 SELECT name, record FROM places WHERE folder = ? AND name IN (SELECT value FROM json_each(?))
 -- name: set_place
 INSERT OR REPLACE INTO places (folder, name, record) VALUES (?, ?, ?)
 -- name: forget_place
 DELETE FROM places WHERE folder = ? AND name = ?
--- name: retouched_pictures_table
--- The picture under each retouch that a job has kept as its result. `digest`: as in `contents`.
-CREATE TABLE IF NOT EXISTS retouched_pictures (digest BLOB PRIMARY KEY, picture TEXT NOT NULL) WITHOUT ROWID, STRICT
 -- name: add_retouched_picture
 INSERT OR IGNORE INTO retouched_pictures (digest, picture) VALUES (?, ?)
 -- name: retouched_picture
 SELECT picture FROM retouched_pictures WHERE digest = ?
--- name: video_retouches_table
--- The retouches that an attempt at a final video has got instead of the job's results. `attempt` is
--- empty if an older version has asked.
-CREATE TABLE IF NOT EXISTS video_retouches (
-    job BLOB NOT NULL, attempt TEXT NOT NULL, path TEXT NOT NULL, sha TEXT NOT NULL, size INTEGER NOT NULL,
-    PRIMARY KEY (job, attempt, path)
-) WITHOUT ROWID, STRICT
 -- name: video_retouches
 SELECT path, sha, size FROM video_retouches WHERE job = ? AND attempt IN (?, '')
 -- name: add_video_retouch
