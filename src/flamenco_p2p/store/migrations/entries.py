@@ -102,6 +102,9 @@ _CONVERSIONS: Final[dict[str, Callable[[_Decision], _Decision]]] = {
     "CompleteTask": _with_completion,
     "CompleteWithResults": _with_completions,
     "UseSecondAttempt": lambda one: _with_completion(one) | _with_ending(one, "why"),
+    "SaveHookProgress": lambda one: {
+        "stops_requests": sentences.stops_requests(one.get("note", ""))
+    },
     "SignOnWorker": lambda one: {
         "is_temporary": one.get("is_temporary", sentences.is_temporary(one["software"]))
     },

@@ -190,9 +190,13 @@ def _separate_remarks(remark: Notice) -> list[Notice]:
 # --- The journal
 
 
+def stops_requests(note: str) -> bool:
+    return note.startswith("stopped requesting machines")
+
+
 def read_deed(deed: str, detail: str) -> tuple[str, str]:
     """Return today's deed and detail of an entry. Hooks and updates were listed as settings."""
-    if deed == "provider" and detail.startswith("stopped requesting machines"):
+    if deed == "provider" and stops_requests(detail):
         return "provider-stopped", detail
     if deed != "settings" or "," in detail:
         return deed, detail

@@ -126,6 +126,12 @@ def test_a_temporary_worker_is_known_by_its_software():
     assert decision.is_temporary
 
 
+def test_the_end_of_requests_for_machines_is_known_by_its_note():
+    saved = {"type": "SaveHookProgress", "hook": "provider", "progress": "{}"}
+    decisions = upgraded(saved, saved | {"note": "stopped requesting machines: none has come"})
+    assert [one.stops_requests for one in decisions] == [False, True]
+
+
 def test_the_migrations_name_every_column_that_old_payloads_lack():
     """Each line has a table, its format less 6, and the columns that a release has sent."""
     for line in SENT_COLUMNS.read_text(encoding="ascii").splitlines():
