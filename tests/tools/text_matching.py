@@ -20,7 +20,7 @@ SQL_TEXT = "text in SQL; give the fact a column"
 SAFE = {
     "derives a task's role from its name": ("rules/jobs/task_roles.py",),
     "reads what released versions have stored or sent": (
-        "store/migrations",
+        "store/migrations", "store/sql/homes.sql: substr(sha",
     ),
     "reads the lines of a child process": (
         "cli/addon.py: result.stdout", "submit/job_settings.py: line",
