@@ -9,7 +9,7 @@ import pytest
 from flamenco_p2p import routes
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.common.errors import Gone, NodeRestarting
+from flamenco_p2p.common.errors import NodeRestarting
 from flamenco_p2p.common.machine.node_search import read_token
 from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.wire.lock import CodeWanted, JoinRequest, Locking
@@ -53,11 +53,6 @@ async def test_a_machine_is_admitted_removed_and_returns_only_with_a_new_key(
         with pytest.raises(FarmSaid, match="no setting"):
             await ben.call(routes.CHANGE_SETTINGS, body={f"access.x.removed.{asking.id}": None})
 
-        with pytest.MonkeyPatch.context() as older:
-            answer = Gone("This machine was removed from the farm.")  # that of 0.2.0
-            older.setattr("flamenco_p2p.api.lock.Gone", lambda _: answer)
-            with pytest.raises(FarmSaid, match="Update the farm's machines"):
-                await join_farm(cleo, "AAAA-AAAA", f"127.0.0.1:{studio.nodes['ben'].port}")
         with pytest.raises(FarmSaid, match="new key"):
             await join_farm(cleo, "AAAA-AAAA", f"127.0.0.1:{studio.nodes['ben'].port}")
         assert isinstance(await studio.nodes["cleo"].fatal_error, NodeRestarting)

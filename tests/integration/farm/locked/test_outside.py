@@ -12,6 +12,7 @@ from flamenco_p2p.client.lines import lines_of
 from flamenco_p2p.cluster.network.dialler import Dialler
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.wire.cluster.peer_protocol import Address
+from flamenco_p2p.wire.lock import Locking
 from tests.integration.farm.locked.farms import download, locked_farm, until, upload
 from tests.integration.farm.locked.wire_tap import wire_tap
 
@@ -76,15 +77,12 @@ async def test_it_stays_an_outside_one_through_an_unlock_and_a_new_lock(tmp_path
         anna = studio.users["anna"]
         await studio.start("home")
         await studio.join_with_code("home", "anna", studio.nodes["anna"].port, outside=True)
-        for change, locked in ((anna.unlock, False), (anna.lock, True)):
+        for route, body in ((routes.UNLOCK_FARM, None), (routes.LOCK_FARM, Locking())):
             await studio.together("anna", "home")
-            await change()
-            await studio.locked("home", locked=locked)
+            await anna.call(route, body=body)
+            await studio.locked("home", locked=route is routes.LOCK_FARM)
             machines = (await anna.call(routes.FETCH_ACCESS)).machines
-            assert [one.outside for one in machines] == [
-                False,
-                True,
-            ]
+            assert [one.outside for one in machines] == [False, True]
             assert {one.role for one in (await anna.call(routes.GET_CLUSTER)).nodes} == {
                 "leader",
                 "observer",
