@@ -2,7 +2,7 @@
 
 import asyncio
 import gc
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, asynccontextmanager
 from functools import partial
@@ -29,6 +29,7 @@ from flamenco_p2p.compiler.job_compiler import JobCompiler
 from flamenco_p2p.config import Config, configured_secrets, os_name, parse_host
 from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.event_bus import EventBus
+from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.devices import DeviceNeed
 from flamenco_p2p.farm.events import LifeCycle
 from flamenco_p2p.farm.ids import JobId, WorkerId, format_id
@@ -235,9 +236,10 @@ class _Node:
         )  # fmt: skip
         self.transfers = TransferService(
             settings, self.blobs, self.output_folders, self.management.context.files,
-            lambda: _reachable_peers(self.cluster.status),
+            lambda: _reachable(self.cluster.status.other_nodes()),
             lambda: management.manager.upcoming(self.id),
             self.cluster.status.temporary_nodes, lambda: self.cluster.transport.relay.outside,
+            lambda: _reachable(self.cluster.status.other_versions()),
         )  # fmt: skip
         await self.stack.enter_async_context(self.transfers)
         self.transfers.listen(self.bus)
@@ -258,6 +260,8 @@ class _Node:
         )  # fmt: skip
         self.software = SoftwareService(context)
         await self.software.load(self.bus)
+        coordinator = self.software.coordinator
+        self.cluster.leader_duties.holds_inherited_jobs = lambda: coordinator.awaits_other_versions
 
     async def open_submissions(self) -> None:
         folder, node = self.folder.path, format_id(self.id)
@@ -479,6 +483,5 @@ def _without_leftovers(folder: Path) -> Path:
     return folder
 
 
-def _reachable_peers(cluster: ClusterStatus) -> list[Peer]:
-    nodes = cluster.other_nodes()
+def _reachable(nodes: Iterable[NodeView]) -> list[Peer]:
     return [Peer(id=one.id, name=one.name, url=one.url) for one in nodes if one.online and one.url]

@@ -19,7 +19,7 @@ from flamenco_p2p.api import (  # noqa: F401 -- see `handler`
 from flamenco_p2p.api import request_context as context
 from flamenco_p2p.api.forwarding import Forwarding, add_age_header
 from flamenco_p2p.api.lock_gate import Gate
-from flamenco_p2p.api.other_nodes import forward_to_node, monitoring_context, node_url
+from flamenco_p2p.api.other_nodes import forward_to_node, monitoring_context, named_node
 from flamenco_p2p.api.pages import addon_and_redirects, farm_page
 from flamenco_p2p.api.problem_report import reporter_context
 from flamenco_p2p.api.request_context import FARM, Farm
@@ -183,8 +183,8 @@ def _responding(handle: Callable[..., Awaitable[object]], route: Route[Any, Any]
             access.require_peer(request)
         elif only is Only.LOCAL_USER:
             access.require_local_user(request)
-        if route and route.routing is Routing.NAMED_NODE and (url := node_url(request)):
-            return await forward_to_node(request, url)
+        if route and route.routing is Routing.NAMED_NODE and (node := named_node(request)):
+            return await forward_to_node(request, node)
         if route and "body" in names:
             known["body"] = await context.read_record(request, route.body, route.body_name)
         answer = await handle(*(known[n] if n in known else ARGUMENTS[n](request) for n in names))

@@ -37,26 +37,28 @@ COMMAND_LOCK: Final = web.AppKey("command_lock", asyncio.Lock)
 NODE_CLIENT: Final = web.AppKey("node_client", aiohttp.ClientSession)
 
 
-def node_url(request: web.Request) -> str | None:
-    """Return the URL of the node in the path; None if it is this node. Raises `Unknown`."""
+def named_node(request: web.Request) -> NodeView | None:
+    """Return the node in the path; None if it is this node. Raises `Unknown`."""
     farm, node_id = request.app[FARM], parse_id(request.match_info["node_id"])
     if node_id == farm.node_id:
         return None
     target = next((node for node in farm.cluster.view().nodes if node.id == node_id), None)
     if target is None or not target.url:
         raise Unknown("There is no such node.", remedy="See the list of the farm's nodes.")
-    return target.url
+    return target
 
 
-async def forward_to_node(request: web.Request, url: str) -> web.Response:
+async def forward_to_node(request: web.Request, node: NodeView) -> web.Response:
     session = request.app[NODE_CLIENT]
     timeout = aiohttp.ClientTimeout(total=COMMAND_TIMEOUT_S, sock_connect=CONNECT_TIMEOUT_S)
-    target = url.rstrip("/") + request.path
+    target = node.url.rstrip("/") + request.path
     body = await read_body(request) if request.body_exists else None
     headers: dict[str, str] = {hdrs.CONTENT_TYPE: request.content_type} if body else {}
+    if hdrs.FROM in request.headers:  # The journal names this person.
+        headers[hdrs.FROM] = request.headers[hdrs.FROM]
     # The header names the intended node. If another node has taken over its address, that node
     # would otherwise forward the request to itself.
-    headers[ADDRESSEE_HEADER] = request.match_info["node_id"]
+    headers[ADDRESSEE_HEADER] = format_id(node.id)
     try:
         async with request.app[FARM].lock.connector.request(
             session, request.method, target, data=body, headers=headers, timeout=timeout

@@ -294,12 +294,6 @@ class ClusterStatus:
         """Return all nodes; this is much cheaper than `view`."""
         return tuple(self._nodes())
 
-    def has_lost_member(self, *, within_s: float) -> bool:
-        """Return whether a member has disconnected within this time, and is not back."""
-        membership, since_s = self._membership, clock.steady_s() - within_s
-        gone = membership.last_seen_s.items()
-        return any(membership.is_member(node) and seen_s > since_s for node, seen_s in gone)
-
     def temporary_nodes(self) -> frozenset[NodeId]:
         """Return the temporary nodes that were connected lately, which may include this one."""
         membership = self._membership

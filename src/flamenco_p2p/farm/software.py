@@ -68,13 +68,11 @@ class Build(Struct, frozen=True, kw_only=True):
     """A version of this program. `id`: from the content of its files.
 
     `committed_s`: the time of its commit, which orders builds with the same number; 0: unknown.
-    `formats`: changes with what a node stores for itself, and with its updater.
     """
 
     id: Digest
     version: VersionText
     committed_s: Number = 0
-    formats: str = ""
 
 
 class UpdateStep(StrEnum):
@@ -102,33 +100,38 @@ class UpdateFailure(Struct, frozen=True, kw_only=True):
 class UpdateOrder(Struct, frozen=True, kw_only=True):
     """Tells a machine to copy a build from the node `source`, and to try it for `trial_s`.
 
-    `attempt`: differs each time that a person asks for an update.
+    `attempt`: differs each time that a person asks for an update. Each machine first gets the
+    order with `only_copy`, and without it when its turn to switch has come.
     """
 
     build: Build
     source: str
     attempt: Number
     trial_s: Annotated[float, Meta(ge=0)]
+    only_copy: bool = False
 
 
 class MachineSoftware(Struct, frozen=True, kw_only=True):
     """The programs of a machine.
 
-    `build`: null if its node is too old to tell, or its files were replaced while it runs.
-    `by_hand`: how to update it, if the farm leaves it alone. `copies`: the programs that it has
+    `build`: null if its files were replaced while it runs. `is_manager`: of the machines that have
+    its version. `by_hand`: how to update it, if the farm leaves it alone. `copied_build`: the id of
+    the build that it has copied and checked, and can switch to. `copies`: the programs that it has
     from other machines. `notes`: what it copies now, and what it could not copy.
     `blender_offer`: name and size of the Blender that the machine lacks, and could fetch.
     `why_no_worker`: why its node runs without a worker. `why_no_tasks`: why that worker does not
     take all kinds of tasks. `former_version`: the one before the farm's last update, if the machine
-    still has it; it `can_go_back` unless the farm's data has got a newer format since.
+    still has it; it `can_go_back` while it has data that the former version can read.
     """
 
     node: str
     name: str
     version: str
     build: Build | None = None
+    is_manager: bool = False
     by_hand: str = ""
     step: UpdateStep = UpdateStep.NONE
+    copied_build: str = ""
     failure: UpdateFailure | None = None
     copies: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()

@@ -13,15 +13,15 @@ from flamenco_p2p.wire.route import Only, Route, Routing
 FETCH_UPDATE = Route[None, software.FarmUpdate](
     "GET", "/api/p2p/v1/update", "features.software.handlers.fetch_update",
     "Get the versions of all machines, their update, and the programs that they copy.",
-    Role.LOOK, across_versions=True)
+    Role.LOOK, Routing.MANAGER_READ, across_versions=True)
 START_UPDATE = Route[software.UpdateRequest, software.FarmUpdate](
     "POST", "/api/p2p/v1/update", "features.software.handlers.start_update",
-    "Update the machines, one after the other, to the version of one of them.",
+    "Update the machines to the version of one of them.",
     Role.EVERYTHING, Routing.MANAGER_WRITE, errors=(404, 409), body_name="update",
     across_versions=True)
 CANCEL_UPDATE = Route[None, None](
     "DELETE", "/api/p2p/v1/update", "features.software.handlers.cancel_update",
-    "Stop the update before the next machine begins it.",
+    "Stop the update before further machines switch.",
     Role.EVERYTHING, Routing.MANAGER_WRITE, across_versions=True)
 UNDO_UPDATE = Route[None, software.FarmUpdate](
     "POST", "/api/p2p/v1/update/undo", "features.software.handlers.undo_update",
@@ -43,10 +43,10 @@ LIST_PORTABLE_PROGRAMS = Route[None, software.PortablePrograms](
     "GET", "/api/p2p/v1/peer/software/portable",
     "features.software.handlers.list_portable_programs",
     "List the Blenders and FFmpegs that can be copied.",
-    Role.NODE, only=Only.PEERS, errors=(403,), across_versions=True)
+    Role.NODE, only=Only.PEERS, errors=(403,))
 UPDATE_NODE = Route[software.UpdateOrder, software.MachineSoftware](
     "POST", "/api/p2p/v1/peer/software/update", "features.software.handlers.update_node",
-    "Update this node to the version of another one.",
+    "Let this node copy the version of another one, or switch to it.",
     Role.NODE, only=Only.PEERS, errors=(403,), body_name="order", across_versions=True)
 UNDO_NODE_UPDATE = Route[None, software.MachineSoftware](
     "POST", "/api/p2p/v1/peer/software/undo", "features.software.handlers.undo_node_update",

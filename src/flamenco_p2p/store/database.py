@@ -14,7 +14,6 @@ from typing import Final
 import msgspec
 
 from flamenco_p2p.common.errors import ProgramTooOld
-from flamenco_p2p.farm.levels import FIRST_LEVEL
 from flamenco_p2p.system import errors as system_errors
 from flamenco_p2p.system.disk import create_private
 
@@ -78,13 +77,6 @@ def closed_on_error(db: sqlite3.Connection) -> Iterator[None]:
     except BaseException:
         db.close()
         raise
-
-
-def local_formats() -> str:
-    """Return the versions to which this program migrates the databases when it opens them."""
-    versions = {kind: len(queries(kind, "migration")) for kind in LOCAL_KINDS}
-    versions["farm"] = FIRST_LEVEL
-    return " ".join(f"{kind}:{version}" for kind, version in sorted(versions.items()))
 
 
 def newest_version(kind: str) -> int:

@@ -75,7 +75,8 @@ class TransferService:
 
     `members` returns the other connected nodes. `upcoming` returns the jobs of which this node's
     worker gets tasks next. `temporary` returns the nodes that are soon gone, so that their copies
-    do not count. `outside` returns the nodes outside the local network.
+    do not count. `outside` returns the nodes outside the local network. `other_versions` returns
+    the connected nodes with another version of the program, which only serve as sources of blobs.
     """
 
     def __init__(
@@ -88,15 +89,19 @@ class TransferService:
         upcoming: Callable[[], Iterable[Job]],
         temporary: Callable[[], frozenset[NodeId]] = frozenset,
         outside: Callable[[], frozenset[NodeId]] = frozenset,
+        other_versions: Callable[[], Sequence[Peer]] = tuple,
     ) -> None:
         node = settings.node
 
         def up() -> set[NodeId]:
             return {node, *(member.id for member in members())}
 
+        def sources() -> list[Peer]:
+            return [*members(), *other_versions()]
+
         self._transfer_threads = ThreadPoolExecutor(download.AT_ONCE + uploads.AT_ONCE, "transfer")
         self.peers = PeerBlobs(node, self._transfer_threads)
-        self.downloader = Downloader(node, blobs, self.peers, members)
+        self.downloader = Downloader(node, blobs, self.peers, sources)
         self.uploads = Uploads(blobs, self.downloader, self._transfer_threads)
         self.location_reporter = LocationReporter(node, settings.url)
         self.workspaces = workspaces = Workspaces(settings.folder, blobs, settings.platform)

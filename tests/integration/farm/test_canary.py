@@ -9,13 +9,10 @@ from flamenco_p2p import routes
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.cluster.network.admission import HandshakeFailed, PeerAdmission
-from flamenco_p2p.farm.software import STOPPED, Build, UpdateOrder
+from flamenco_p2p.farm.software import Build, UpdateOrder
 from flamenco_p2p.features.software import updater, updates
 from flamenco_p2p.features.software.updates import Canary, UpdateState
-from flamenco_p2p.store.tables import newest_level
 from flamenco_p2p.wire.cluster.peer_protocol import CloseCode, Greeting
-from tests.integration.farm.api import requests
-from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.nodes import node
 from tests.integration.farm.test_wrong_rows import eventually, two_vote, until
 
@@ -55,35 +52,16 @@ async def test_a_version_passes_although_the_other_machine_has_left(
         await eventually(lambda: updates.read_state(tmp_path / "desk").current == NEW)
 
 
-async def test_there_is_no_way_back_once_the_farm_has_a_higher_level(
+async def test_an_update_that_has_converted_the_data_is_not_undone(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await asyncio.to_thread(begin_canary, tmp_path / "desk", monkeypatch, trial_s=0)
-    state = UpdateState(current=NEW, way_back=updates.WayBack(build=None, level=newest_level() - 1))
+    state = UpdateState(current=NEW, former=updates.FormerVersion(build=None, formats="older"))
     await asyncio.to_thread(updates.write_state, tmp_path / "desk", state)
     async with node(tmp_path, "desk") as desk, FarmClient(desk.url) as farm:
-        await eventually(lambda: desk.cluster.farm_level == newest_level())
         with pytest.raises(FarmSaid, match="newer format"):
             await farm.call(routes.UNDO_UPDATE)
     assert (await asyncio.to_thread(updates.read_state, tmp_path / "desk")).current == NEW
-
-
-def test_the_level_waits_for_a_machine_that_may_be_restarting_to_go_back(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    usual = {"solo": False, "discovery": False}
-    with NodeInAThread(tmp_path / "desk", **usual) as desk:
-        may_raise_level = desk.farm.software.coordinator.may_raise_level
-        with NodeInAThread(tmp_path / "laptop", join=(desk.url,), **usual):
-            requests.eventually(lambda: len(desk.farm.cluster.view().voters) == 2)
-            stopped = {"update_to": STOPPED}
-            requests.Farm(desk.url).ask("PATCH", routes.CHANGE_SETTINGS.path, stopped).says(204)
-            requests.eventually(lambda: desk.farm.manager.settings.now.update_to)
-            assert desk.do(may_raise_level())
-        requests.eventually(lambda: not desk.farm.transport.connected())
-        assert not desk.do(may_raise_level())
-        monkeypatch.setattr(updater, "AWAY_LIMIT_S", 0.0)
-        assert desk.do(may_raise_level())
 
 
 @pytest.mark.parametrize("caller", ["desk", "laptop"])

@@ -1,33 +1,23 @@
-"""Nodes copy a Blender and a new version of this program from each other."""
+"""Nodes copy a Blender from each other."""
 
 import asyncio
-import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from flamenco_p2p import __version__, routes
 from flamenco_p2p.cli.doctor import inspect_machine
-from flamenco_p2p.client.farm_client import FarmClient
-from flamenco_p2p.common.machine.node_search import read_address
-from flamenco_p2p.distribution.archives import wheel_contents
-from flamenco_p2p.features.software import copies, updates
+from flamenco_p2p.features.software import copies
 from flamenco_p2p.node import RunningNode
 from flamenco_p2p.rules.doctor import run_checks
-from tests.integration.farm.api.requests import eventually
 from tests.integration.farm.nodes import node
-from tests.integration.farm.studio import patiently, run_command
-from tests.integration.farm.test_one_blender import LIMIT_S, ask, until
+from tests.integration.farm.test_one_blender import ask, until
 from tests.support.small_disk import small_disk
-from tests.trials.software.strangers import DATA_FOLDERS, Strangers
-
-PROGRAM = (sys.executable, "-m", "flamenco_p2p.cli")
 
 
 def portable_blender(folder: Path, series: str, *, only_there: bool = False) -> str:
@@ -184,70 +174,3 @@ def move_into_preferences(folder: Path, series: str) -> None:
     """Let the stand-in Blender depend on a file among the preferences, which are not copied."""
     (folder / series / "scripts" / "version.1").rename(folder / series / "config" / "version.1")
     (folder / series / "scripts" / "version.1").symlink_to("../config/version.1")
-
-
-@contextmanager
-def process(
-    folder: Path, *options: str, program: Sequence[object] = PROGRAM, **variables: str
-) -> Iterator[subprocess.Popen[bytes]]:
-    """Run a node that does not render, until it has an address."""
-    own = ("--data-dir", str(folder), "--name", folder.name, "--host", "127.0.0.1", "--port", "0")
-    argv = (*program, *own, "--no-discovery", "--no-worker", *options)
-    with subprocess.Popen(argv, env=os.environ | variables) as running:
-        try:
-            eventually(lambda: read_address(folder), LIMIT_S)
-            yield running
-        finally:
-            running.terminate()
-
-
-async def fetch_report(url: str) -> Any:
-    async with FarmClient(url) as farm:
-        return (await farm.send(routes.FETCH_UPDATE)).json
-
-
-def command(folder: Path, *words: str) -> str:
-    argv = (*PROGRAM, "--data-dir", str(folder), *words)
-    return subprocess.check_output(argv, text=True, timeout=LIMIT_S)
-
-
-def test_a_node_updates_itself_in_its_own_process_and_goes_back_on_request(tmp_path: Path) -> None:
-    files = wheel_contents() | {"flamenco_p2p/_version.py": b"__version__ = '90.0.0'\n"}
-    # With its bytecode, which stays valid for the files that are not written again.
-    shutil.copytree(Path(updates.__file__).parent, tmp_path / "new" / "flamenco_p2p")
-    for name, content in files.items():
-        file = tmp_path / "new" / name
-        if not file.exists() or file.read_bytes() != content:
-            file.parent.mkdir(parents=True, exist_ok=True)
-            file.write_bytes(content)
-    anna, bert = tmp_path / "anna", tmp_path / "bert"
-
-    def report() -> Any:
-        return asyncio.run(fetch_report(url))
-
-    def undo() -> None:
-        run_command(anna, "update", "--undo")
-        assert command(bert, "--version").split() == ["flamenco-p2p", __version__]
-        patiently(lambda: report()["offer"] == "Update 1 machine to 90.0.0")
-
-    with process(anna, "--solo", PYTHONPATH=str(tmp_path / "new")):
-        url = read_address(anna) or ""
-        joins = ("--join", url.removeprefix("http://"))
-        with process(bert, *joins, FLAMENCO_P2P_UPDATES="always") as running:
-            patiently(lambda: report()["offer"] == "Update 1 machine to 90.0.0")
-            (strangers := Strangers()).fill(bert, DATA_FOLDERS)
-            run_command(anna, "update")
-            patiently(lambda: (now := report()).get("former_version") and not now["why_no_undo"])
-            assert updates.read_state(bert).canary is not None
-            undo()
-
-            run_command(anna, "settings", "update_trial", "0s")
-            run_command(anna, "update")
-            eventually(lambda: updates.read_state(bert).current, LIMIT_S)
-            patiently(lambda: report()["headline"].startswith("All machines have"))
-            assert command(bert, "--version").split() == ["flamenco-p2p", "90.0.0"]
-            undo()
-            assert running.poll() is None
-        assert running.returncode == 0
-        assert read_address(bert) is None
-        assert strangers.lost() == []

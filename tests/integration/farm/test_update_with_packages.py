@@ -1,6 +1,5 @@
 """An update from a neighbour brings the Python and the packages that a machine lacks."""
 
-import asyncio
 import subprocess
 from functools import partial
 from importlib import metadata
@@ -13,18 +12,23 @@ from packaging.tags import sys_tags
 from downloads import conda_forge
 from downloads.program import HERE
 from downloads.tools import run
-from flamenco_p2p.common.errors import FarmError
-from flamenco_p2p.common.machine.node_search import read_address
 from flamenco_p2p.data_folder import read_start_command
 from flamenco_p2p.distribution import own_copy
 from flamenco_p2p.distribution.archives import wheel_contents
 from flamenco_p2p.features.software import updates
 from tests.integration.farm.api.requests import eventually
+from tests.integration.farm.other_builds import (
+    LIMIT_S,
+    command,
+    joining,
+    process,
+    report,
+    set_trial,
+    with_version,
+    write,
+)
 from tests.integration.farm.studio import run_command
-from tests.integration.farm.test_programs_from_neighbours import command, fetch_report, process
 from tests.integration.network.lab.namespaces import in_the_machines_network
-
-LIMIT_S = 240.0
 
 
 def package(name: str, tag: object, needs: str) -> dict[str, bytes]:
@@ -41,7 +45,7 @@ def package(name: str, tag: object, needs: str) -> dict[str, bytes]:
 
 def program_files(version: str, requirement: str) -> dict[str, bytes]:
     """Return this program with another version, and a further line of metadata."""
-    files = wheel_contents() | {"flamenco_p2p/_version.py": f"__version__ = '{version}'".encode()}
+    files = with_version(version)
     info = next(path for path in files if Path(path).match("flamenco_p2p-*/METADATA"))
     return files | {info: f"{requirement}\n".encode() + files[info]}
 
@@ -54,35 +58,22 @@ def with_native_package(version: str, tag: object) -> dict[str, bytes]:
     return files | package("iniconfig", "py3-none-any", "click")
 
 
-def write(folder: Path, files: dict[str, bytes]) -> None:
-    for path, content in files.items():
-        (folder / path).parent.mkdir(parents=True, exist_ok=True)
-        (folder / path).write_bytes(content)
-
-
 def update(bert: Path, version: str, files: dict[str, bytes]) -> str:
     """Let a node with these files update bert; return what the farm then says about bert."""
     anna, program, texts = bert.with_name("anna"), bert.with_name(version), []
 
-    def report() -> dict:
-        try:
-            return asyncio.run(fetch_report(str(read_address(anna))))
-        except FarmError:  # the farm has no manager while bert restarts
-            return {}
-
     def has_ended() -> bool:
         texts.extend(
             machine["text"]
-            for machine in report().get("machines", ())
+            for machine in report(anna)["machines"]
             if machine["name"] == "bert" and machine["state"] in ("current", "failed")
         )
         return bool(texts)
 
     write(program, files)
-    address = str(read_address(bert)).removeprefix("http://")
-    with process(anna, "--join", address, PYTHONPATH=str(program)):
-        eventually(lambda: report().get("offer") == f"Update 1 machine to {version}", LIMIT_S)
-        run_command(anna, "settings", "update_trial", "0s")
+    with process(anna, *joining(bert), PYTHONPATH=str(program)):
+        eventually(lambda: report(anna)["offer"] == f"Update 1 machine to {version}", LIMIT_S)
+        set_trial(anna, "0s")
         run_command(anna, "update")
         eventually(has_ended, LIMIT_S)
     return texts[0]

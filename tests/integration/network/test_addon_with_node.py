@@ -132,14 +132,14 @@ def test_two_machines_render_together_are_updated_and_leave_only_frames_and_scen
     (package / "_version.py").write_text("__version__ = '9.0.0'\n")
     pipx_node(carl, tmp_path / "pipx")
     studio.wait(lambda: carl.get(UPDATE)["offer"], "the new version is offered")
-    carl.run("settings", "update_trial", "2s")
+    carl.ask("PATCH", "/api/p2p/v1/settings", {"update_trial": "2s"})
     carl.ask("POST", UPDATE, {})
 
     def are_updated() -> bool:
         machines = carl.get(UPDATE)["machines"]
         return [(one["version"], one["state"]) for one in machines] == [("9.0.0", "current")] * 3
 
-    studio.wait(are_updated, "all are updated", 2 * LONG_S)  # one machine after the other
+    studio.wait(are_updated, "all are updated", 2 * LONG_S)  # the canary, then the other
 
     desktops[bert][0].run("~/.local/bin/flamenco-p2p stop")
     in_blender(bert, "start")  # as after a reboot, with an add-on that is older by now

@@ -92,7 +92,7 @@ def test_the_farm_updates_a_service_and_root_never_runs_the_update(
     (package / "_version.py").write_text("__version__ = '9.0.0'\n")
     pipx_node(anna, tmp_path / "pipx", "--no-discovery")
     studio.wait(lambda: anna.get(UPDATE)["offer"], "the new version is offered")
-    anna.run("settings", "update_trial", "2s")
+    anna.ask("PATCH", "/api/p2p/v1/settings", {"update_trial": "2s"})
     anna.ask("POST", UPDATE, {})
 
     def are_updated() -> bool:

@@ -19,7 +19,6 @@ from flamenco_p2p.cluster.network.discovery import Discovery
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.software import Build
 from flamenco_p2p.features.software import updates
-from flamenco_p2p.store.tables import newest_level
 from tests.integration.farm.api.files.test_outputs import P2P, PICTURE
 from tests.integration.farm.api.node_in_a_thread import NodeInAThread
 from tests.integration.farm.api.requests import Farm
@@ -167,8 +166,8 @@ def test_an_update_is_undone_from_the_list_of_machines(page, tmp_path, monkeypat
     package = updates.build_folder(folder, NEWER) / "flamenco_p2p"
     package.mkdir(parents=True)
     (package / "__init__.py").touch()
-    way_back = updates.WayBack(build=None, level=newest_level())
-    in_thread(updates.write_state, folder, updates.UpdateState(current=NEWER, way_back=way_back))
+    former = updates.FormerVersion(build=None, formats=updates.data_formats())
+    in_thread(updates.write_state, folder, updates.UpdateState(current=NEWER, former=former))
     monkeypatch.setattr(updates, "is_running", NEWER.__eq__)
     with unfound(tmp_path, "anna") as anna, unfound(tmp_path, "ben", join=(anna.url,)):
         page.goto(f"{anna.url}/machines")

@@ -16,7 +16,7 @@ from tests.trials.software.scenarios import Scenarios, say
 def main() -> int:
     """Run the scenarios; return 0 if all have passed."""
     parser = argparse.ArgumentParser(prog="python -m tests.trials.software", description=__doc__)
-    everything = ["blender", "mixed", "update", "broken", "alone", "killed"]
+    everything = ["blender", "update", "broken", "alone", "killed"]
     parser.add_argument("scenarios", nargs="*", default=everything)
     parser.add_argument("--before", default="HEAD~1", help="the commit with which the farm begins")
     parser.add_argument("--folder", type=Path, help="a new folder that keeps data and logs")

@@ -28,14 +28,6 @@ wait = "__import__('time').sleep(1) or 1"  # frames take their time without usin
 bpy.data.objects["Cube"].driver_add("scale", 0).driver.expression = f"frame * 0 + ({wait})"
 bpy.ops.wm.save_as_mainfile(filepath=sys.argv[-1])
 """
-# Prints the log index and the hash of a database. The functions have moved between versions.
-HASH = """
-import pathlib, sys, flamenco_p2p.node
-store = [vars(one) for name, one in sys.modules.items() if name.startswith("flamenco_p2p.store.")]
-module = {name: value for one in store for name, value in one.items()}
-index, db = module["open_pinned"](pathlib.Path(sys.argv[1]))
-print(index, module["state_hash"](db).hex())
-"""
 # Added to `node.py`. The machine that gives the version has to run it, so it is spared.
 FAULTS = {
     "did not start": "raise RuntimeError('broken on purpose')",
@@ -60,11 +52,6 @@ class InstalledMachine(Machine):
     @property
     def environment(self) -> Path:
         return self.folder.with_name(f"{self.name}-python")
-
-    def state_hash(self) -> tuple[str, ...]:
-        """Return the log index and the hash of its rows, by its own version."""
-        command = [self.environment / "bin" / "python", "-c", HASH, self.folder / "farm.db"]
-        return tuple(subprocess.check_output(command, text=True).split())
 
     def _program(self, *words: str, output: IO[bytes]) -> subprocess.Popen[bytes]:
         program = [str(self.environment / "bin" / "flamenco-p2p"), "--data-dir", str(self.folder)]
@@ -112,36 +99,6 @@ class Scenarios:
         assert copies == [0, 1, 1], copies
         say(self.anna.run("versions"))
 
-    def mixed(self) -> None:
-        """Both versions keep equal rows while they render, whichever is the manager."""
-        self._give_anna("pass", later_min=0)
-        scene = self._scene("blender")
-        for is_new in (True, False):
-            while ((manager := self.studio.manager()) is self.anna) != is_new:
-                self.studio.wait_voters(3, LONG_S)
-                manager.kill()  # after a stop, two machines may hand over to each other forever
-                manager.start(worker=True)
-            job = self._submit(scene, 150)
-            self._wait(lambda job=job: len(self._renderers(job)) == 3, "all render")
-            for command in ("priority {} 70", "override {} samples=2", "cancel {}", "requeue {}"):
-                random.choice(self.machines).run(*command.format(job).split())
-            self.anna.run("pause", job)
-            self._compare_hashes()
-            self.anna.run("resume", job)
-            path = f"/api/v3/jobs/{job}"
-            self._wait(lambda path=path: self.anna.get(path)["status"] == "completed", "it ends")
-            self._compare_hashes()
-        assert not [one for one in self.machines if "rows differ" in self._node_log(one)]
-
-    def _compare_hashes(self) -> None:
-        def at_one_index() -> set[tuple[str, ...]] | None:
-            states = {one.state_hash() for one in self.machines}
-            return states if len({index for index, _ in states}) == 1 else None
-
-        states = self.studio.wait(at_one_index, "all are at one index", LONG_S)
-        assert len(states) == 1, states
-        say(f"Equal with {self.studio.manager().name} as the manager: {states}")
-
     def update(self) -> None:
         """The farm updates itself while it renders."""
         self.anna.run("settings", "update_trial", "5s")
@@ -151,6 +108,7 @@ class Scenarios:
         with self.machines[1].command("update", "--wait") as command:
             say(command.wait_output(LONG_S))
         self._wait(lambda: self._states() == ["current"] * 3, "all are updated")
+        self.studio.wait_one_farm()
         earlier = {task["id"] for task in self._tasks(job) if task["status"] == "completed"}
         self._wait(lambda: len(self._renderers(job, earlier)) == 3, "all render again")
         assert not [task for task in self._tasks(job) if "failed" in task["status"]]
@@ -173,7 +131,6 @@ class Scenarios:
             report = self._report()
             assert sorted(self._states()) == ["current", "failed", "outdated"], report
             assert any(words in one["text"] for one in report["machines"])
-            self.studio.wait_one_farm()
             say(self.anna.run("versions"))
 
     def alone(self) -> None:
@@ -208,7 +165,7 @@ class Scenarios:
                 time.sleep(random.uniform(0, 10))
                 bert.kill()
                 bert.start(worker=True)
-                self.studio.wait_one_farm()
+                self._wait(lambda: self._states()[1] != "off", "bert is back")
                 say(f"Killed bert after it was seen as it {machine['text']}; it is back.")
                 kills += 1
             time.sleep(0.5)
@@ -221,7 +178,6 @@ class Scenarios:
         with (package / "node.py").open("a") as file:  # the commit itself may change only tests
             file.write(f"if __import__('socket').gethostname() != 'anna':\n    {fault}\n")
         self.anna.start(worker=True)
-        self.studio.wait_one_farm()
         self._wait(lambda: self._report()["offer"], "the update is offered")
         say(self._report()["offer"])
 

@@ -30,15 +30,15 @@ def versions() -> None:
 @click.command()
 @click.option("--from", "source", metavar="MACHINE", help="Use the version that MACHINE has.")
 @click.option("--wait", is_flag=True, help="Show the progress until all machines are done.")
-@click.option("--cancel", is_flag=True, help="Stop the update before the next machine.")
+@click.option("--cancel", is_flag=True, help="Let no further machine switch.")
 @click.option("--undo", is_flag=True, help="Go back to the version before the last update.")
 @farm_options
 def update(*, source: str | None, wait: bool, cancel: bool, undo: bool) -> None:
     """Update all machines to the newest version that one of them has.
 
-    They copy it from there, and restart one after the other, each between two tasks. A machine on
-    which the new version fails rolls back to its former one, and the update stops. With --wait, the
-    exit status is then 1.
+    They copy it from there. One machine tries it, and then the others restart together, each
+    between two tasks. A machine on which the new version fails rolls back to its former one, and
+    the update stops. With --wait, the exit status is then 1.
     """
     if cancel and (source or wait):
         raise click.UsageError("Use --cancel without --from and --wait.")

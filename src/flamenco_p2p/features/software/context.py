@@ -34,8 +34,12 @@ class SoftwareContext(Struct, frozen=True, kw_only=True):
     is_submitting: Callable[[], bool]
 
     def neighbours(self) -> list[NodeView]:
-        """Return the other members that are connected."""
+        """Return the other members that are connected, and have this version."""
         return [one for one in self.cluster.other_nodes() if one.online and one.url]
+
+    def connected_nodes(self) -> list[NodeView]:
+        """Return the other nodes that are connected, whatever their versions."""
+        return [*self.neighbours(), *(one for one in self.cluster.other_versions() if one.url)]
 
     def own_workers(self) -> list[Worker]:
         return [one for one in self.live_state.workers.values() if one.node == self.node]

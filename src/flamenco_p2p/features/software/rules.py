@@ -1,8 +1,8 @@
-"""Decide which machine is updated next and which Blender it copies, and report the progress.
+"""Decide which machines are updated next and which Blender one copies, and report the progress.
 
-Machines go one by one: idle ones first, the manager last. The first one passes its whole canary
-period before the second begins; each of the others only has to be back in the farm. If one rolls
-back, the update stops.
+All machines copy the new version first. Then one of them switches to it, and passes its whole
+canary period. Then all others switch together, since machines with different versions do not share
+their work. If one rolls back, the update stops.
 """
 
 import datetime
@@ -32,8 +32,6 @@ _STEPS: Final = {
     UpdateStep.STARTING: "starts the new version",
     UpdateStep.CANARY: "runs the new version as a canary",
 }
-
-TOO_OLD: Final = "Update it by hand: install the new version there, as you installed that one."
 
 SETTLED_STEPS: Final = (UpdateStep.NONE, UpdateStep.CANARY)
 """A machine runs one version, and is not about to start another."""
@@ -84,12 +82,6 @@ def needs(machine: MachineSoftware, build: Build, *, is_chosen: bool) -> bool:
     return rank(machine.build) < rank(build) or (is_chosen and rank(machine.build) == rank(build))
 
 
-def by_hand(machine: MachineSoftware, build: Build | None) -> str:
-    """Return how a person gives a build to a machine; "" if the farm can."""
-    refuses = machine.build and build and machine.build.formats != build.formats
-    return machine.by_hand or (TOO_OLD if refuses else "")
-
-
 def failure_of(machine: MachineSoftware, build: str) -> records.UpdateFailure | None:
     return machine.failure if machine.failure and machine.failure.build == build else None
 
@@ -115,30 +107,51 @@ def waiting_machines(
         one
         for one in machines
         if needs(one, build, is_chosen=target.is_chosen)
-        and not by_hand(one, build)
+        and not one.by_hand
         and one.step is UpdateStep.NONE
         and not has_failed(one, target)
     ]
 
 
-def next_machine(
-    target: UpdateTarget, machines: Sequence[MachineSoftware], manager: str, busy: Collection[str]
-) -> MachineSoftware | None:
-    """Return the machine that begins its update now. `busy`: the nodes that run a task.
+def next_to_copy(
+    target: UpdateTarget, machines: Sequence[MachineSoftware]
+) -> list[MachineSoftware]:
+    """Return the machines that begin to copy the new version now."""
+    return [one for one in waiting_machines(target, machines) if one.copied_build != target.build]
 
-    A machine on which an earlier attempt has failed comes last, so that it keeps back no other.
+
+def next_to_switch(
+    target: UpdateTarget, machines: Sequence[MachineSoftware], busy: Collection[str]
+) -> list[MachineSoftware]:
+    """Return the machines that switch to the new version now. `busy`: the nodes that run a task.
+
+    The canary is the machine that is missed least. One on which an earlier attempt has failed is
+    chosen last, so that it keeps back no other.
     """
     steps = {one.step for one in machines} - {UpdateStep.NONE}
-    if len(holders(target.build, machines)) > target.proven:
-        steps.discard(UpdateStep.CANARY)
-    if steps:
-        return None
+    if UpdateStep.COPYING in steps or next_to_copy(target, machines):
+        return []
 
     def order(one: MachineSoftware) -> tuple[bool, bool, bool, str]:
         has_failed_before = failure_of(one, target.build) is not None
-        return has_failed_before, one.node == manager, one.node in busy, one.name
+        return has_failed_before, one.is_manager, one.node in busy, one.name
 
-    return min(waiting_machines(target, machines), key=order, default=None)
+    waiting = sorted(waiting_machines(target, machines), key=order)
+    if len(holders(target.build, machines)) > target.proven:
+        return waiting
+    return [] if steps else waiting[:1]
+
+
+def awaits_other_versions(
+    target: UpdateTarget, machines: Sequence[MachineSoftware], other_versions: Collection[str]
+) -> bool:
+    """Return whether machines are still to bring what they render with their present version.
+
+    `other_versions`: the nodes that do not share the coordinator's log.
+    """
+    waiting = waiting_machines(target, machines)
+    coming = [*waiting, *(one for one in machines if one.step not in SETTLED_STEPS)]
+    return any(one.node in other_versions or one.step is UpdateStep.STARTING for one in coming)
 
 
 def last_updated(machines: Sequence[MachineSoftware]) -> list[MachineSoftware]:
@@ -151,7 +164,7 @@ def last_updated(machines: Sequence[MachineSoftware]) -> list[MachineSoftware]:
 def why_no_undo(machines: Sequence[MachineSoftware]) -> str:
     """Return why the last update cannot be undone; "" if it can."""
     if changing := [one.name for one in machines if one.step not in SETTLED_STEPS]:
-        return f"The update can be undone once {join_names(changing)} has restarted."
+        return f"To undo the update, wait for {join_names(changing)} to finish the present step."
     if not (updated := last_updated(machines)):
         return "No machine that is on has an update from the farm."
     if not all(one.can_go_back for one in updated):
@@ -222,8 +235,8 @@ def _row(
     elif build is not None and not failure and not needs(machine, build, is_chosen=False):
         is_same = machine.build is not None and machine.build.id == build.id
         state, text = "current", "is up to date" if is_same else "has a different build"
-    elif how := by_hand(machine, build):
-        state, text = "by-hand", f"is not updated by the farm. {how}"
+    elif machine.by_hand:
+        state, text = "by-hand", f"is not updated by the farm. {machine.by_hand}"
     elif failure is not None:
         verb = "went back to its former version" if failure.went_back else "was not updated"
         state, text = "failed", f"{verb}: {failure.why}"

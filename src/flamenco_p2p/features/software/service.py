@@ -12,9 +12,10 @@ from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.software import MachineSoftware
 from flamenco_p2p.features.software import updates
 from flamenco_p2p.features.software.context import SoftwareContext
+from flamenco_p2p.features.software.coordinator import Coordinator
 from flamenco_p2p.features.software.copies import Copies
 from flamenco_p2p.features.software.offers import Offers
-from flamenco_p2p.features.software.updater import Coordinator, Updater
+from flamenco_p2p.features.software.updater import Updater
 from flamenco_p2p.files.copy_folder import CopyFolder
 from flamenco_p2p.rules.jobs.scheduling import BLENDER_TASK_TYPE
 
@@ -53,13 +54,15 @@ class SoftwareService:
                 group.create_task(part.run())
 
     async def own_software(self) -> MachineSoftware:
-        config, neighbours = self._context.config, self._context.neighbours()
-        newest = max(neighbours, key=lambda one: version_key(one.version), default=None)
+        config, nodes = self._context.config, self._context.connected_nodes()
+        newest = max(nodes, key=lambda one: version_key(one.version), default=None)
         build = await asyncio.to_thread(updates.running_build)
         by_hand = await asyncio.to_thread(updates.how_to_update, config, newest)
         return MachineSoftware(
             node=format_id(self._context.node), name=config.name, version=__version__, build=build,
+            is_manager=self._context.cluster.is_manager,
             by_hand=updates.RESTART if build is None else by_hand, step=self.updater.step,
+            copied_build=self.updater.copied_build,
             failure=self.updater.failure, copies=self.copies.titles, notes=self.copies.notes,
             blender_offer=self.copies.embedded.offer,
             why_no_worker=self._why_no_worker(), why_no_tasks=self._why_no_tasks(),

@@ -1,7 +1,8 @@
 """Run the node's new version as a child process, and roll back to the former one if it fails.
 
 The version that worked last does this, so nothing depends on the new one. It stays until the node
-ends: terminals and service managers know only this process.
+ends: terminals and service managers know only this process. If the new version has converted the
+data, the former one restores it at its start.
 """
 
 import os
@@ -37,7 +38,8 @@ _LOOK_EVERY_S: Final = 0.25
 def begin_canary(data_dir: Path, order: UpdateOrder) -> None:
     """Let the next start of the node try a new version. If the disk is full, nothing changes."""
     try:
-        state = replace(updates.read_state(data_dir), canary=Canary(order=order), failure=None)
+        canary = Canary(order=order, former_formats=updates.data_formats())
+        state = replace(updates.read_state(data_dir), canary=canary, failure=None)
         updates.write_state(data_dir, state)
     except OSError as error:
         print_note(f"The update cannot begin: {error.strerror}.")

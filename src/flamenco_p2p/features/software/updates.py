@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 from msgspec import Struct
 
-from flamenco_p2p import __version__
+from flamenco_p2p import __version__, data_folder
 from flamenco_p2p.bundled_files import (
     INSTALLED_PYTHON_VARIABLE,
     installed_python,
@@ -36,7 +36,6 @@ from flamenco_p2p.common.machine.own_folders import delete_tree, own_folders_in
 from flamenco_p2p.common.machine.program_folder import COMMITTED_FILE, python_in, version_in
 from flamenco_p2p.common.machine.program_folder import PYTHON_FILE as PYTHON_FILE
 from flamenco_p2p.common.versions import Rank, version_key
-from flamenco_p2p.data_folder import FORMAT
 from flamenco_p2p.distribution import service
 from flamenco_p2p.distribution.archives import wheel_contents
 from flamenco_p2p.farm.software import Build, UpdateFailure, UpdateOrder
@@ -56,8 +55,6 @@ INSTALLED_VARIABLE: Final = "_FLAMENCO_P2P_INSTALLED"
 PACKAGE: Final = Path(__file__).parents[2]
 BROUGHT_PYTHON: Final = "python-"
 """With its version, this names the folder of a Python that an update has brought."""
-UPDATER: Final = 2
-"""Rises when earlier versions cannot install this one. They then refuse it by its `formats`."""
 
 _INSTALLERS: Final = frozenset(("pip", "setuptools", "wheel"))
 _MARKS_OF_TOOLS: Final = ("pipx_metadata.json", "uv-receipt.toml")
@@ -67,18 +64,22 @@ RESTART: Final = "Its program was replaced: restart flamenco-p2p there."
 
 
 class Canary(Struct, frozen=True, kw_only=True):
-    """A new version under test. `starts`: counted since its last clean shutdown."""
+    """A new version under test. `starts`: counted since its last clean shutdown.
+
+    `former_formats`: the `data_formats` of the version before it.
+    """
 
     order: UpdateOrder
     starts: int = 0
     has_joined: bool = False
+    former_formats: str = ""
 
 
-class WayBack(Struct, frozen=True, kw_only=True):
-    """The version before an update, and the farm's level then: it knows no higher one for sure."""
+class FormerVersion(Struct, frozen=True, kw_only=True):
+    """The version before an update, with its `data_formats`."""
 
     build: Build | None  # None: the installed version
-    level: int
+    formats: str = ""
 
 
 class UpdateState(Struct, frozen=True, kw_only=True):
@@ -86,7 +87,7 @@ class UpdateState(Struct, frozen=True, kw_only=True):
     canary: Canary | None = msgspec.field(default=None, name="trial")
     failure: UpdateFailure | None = None
     installed: int = 0  # the `installation_mark` at the time of the update
-    way_back: WayBack | None = None  # from `current`
+    former: FormerVersion | None = msgspec.field(default=None, name="way_back")  # of `current`
 
 
 def read_state(data_dir: Path) -> UpdateState:
@@ -105,14 +106,13 @@ def read_state(data_dir: Path) -> UpdateState:
         installed = _installed_rank(installed_package())
         return rank(build) > installed or (rank(build) == installed and mark == state.installed)
 
-    def leads_back(way: WayBack) -> bool:
-        return mark == state.installed if way.build is None else counts(way.build)
+    def is_there(former: FormerVersion) -> bool:
+        return mark == state.installed if former.build is None else counts(former.build)
 
     current = state.current if state.current and counts(state.current) else None
-    way_back = state.way_back
     return UpdateState(
         current=current,
-        way_back=way_back if current and way_back and leads_back(way_back) else None,
+        former=state.former if current and state.former and is_there(state.former) else None,
         canary=state.canary if state.canary and counts(state.canary.order.build) else None,
         failure=state.failure if mark == state.installed else None,
         installed=state.installed,
@@ -135,7 +135,7 @@ def delete_unused_builds(data_dir: Path) -> None:
         return
     state = read_state(data_dir)
     tried = state.canary.order.build if state.canary else None
-    used = filter(None, (state.current, tried, state.way_back.build if state.way_back else None))
+    used = filter(None, (state.current, tried, state.former.build if state.former else None))
     builds = [PACKAGE.parent, *(build_folder(data_dir, one) for one in used)]
     pythons = filter(None, (brought_python(data_dir, one) for one in builds))
     kept = {one.name for one in (*builds, *pythons)}
@@ -181,8 +181,18 @@ def _version_of(package: Path) -> str:
     return __version__ if package == PACKAGE else version_in(package) or __version__
 
 
-def former_version(way_back: WayBack) -> str:
-    return _version_of(installed_package()) if way_back.build is None else way_back.build.version
+def former_version(former: FormerVersion) -> str:
+    return _version_of(installed_package()) if former.build is None else former.build.version
+
+
+@functools.cache
+def data_formats() -> str:
+    """Return a text that is equal for two versions if each can read the other's data folder."""
+    from flamenco_p2p.store import database, tables  # commands do not need them
+
+    formats = {kind: database.newest_version(kind) for kind in database.LOCAL_KINDS}
+    formats |= {"farm": tables.FORMAT, "folder": data_folder.FORMAT}
+    return " ".join(f"{kind}:{number}" for kind, number in sorted(formats.items()))
 
 
 def committed_s(package: Path = PACKAGE) -> int:
@@ -233,12 +243,7 @@ def running_build() -> Build | None:
 
 @functools.cache
 def _first_build() -> Build:
-    from flamenco_p2p.store.database import local_formats  # commands do not need it
-
-    return Build(
-        id=_id_of(wheel_contents()), version=__version__,
-        committed_s=committed_s(), formats=f"{FORMAT} {local_formats()} updater:{UPDATER}",
-    )  # fmt: skip
+    return Build(id=_id_of(wheel_contents()), version=__version__, committed_s=committed_s())
 
 
 def contents() -> dict[str, bytes]:

@@ -87,11 +87,11 @@ function button(update) {
     refetch(PATH);
   };
   if (update.offer) {
-    return html`<p><button class="primary" title="One after the other, each between two frames. A machine goes back if the new version fails."
+    return html`<p><button class="primary" title="One machine tries the new version first. Then the others switch, each between two frames. A machine goes back if the new version fails."
       @click=${() => send('POST', {}, 'The update has begun.')}>${update.offer}</button> <a class="small" href="/docs/updates#update-the-farm">How it works</a></p>`;
   }
   const isAnyWaiting = update.machines.some((/** @type {MachineUpdate} */ one) => one.state === 'waiting');
-  return isAnyWaiting ? html`<p><button @click=${() => send('DELETE', undefined, 'No further machine begins the update.')}>Cancel the update</button></p>` : '';
+  return isAnyWaiting ? html`<p><button @click=${() => send('DELETE', undefined, 'No further machine switches to the new version.')}>Cancel the update</button></p>` : '';
 }
 
 customElements.define('farm-update', FarmUpdate);

@@ -1,4 +1,4 @@
-"""Machines are updated one by one, and people are told how far that is."""
+"""All machines copy an update, one tries it, and the others follow; people see the progress."""
 
 from typing import Any
 
@@ -9,10 +9,12 @@ from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.software import Build, MachineSoftware, UpdateFailure, UpdateStep
 from flamenco_p2p.features.software.rules import (
     UpdateTarget,
+    awaits_other_versions,
     farm_update,
     last_updated,
     must_stop,
-    next_machine,
+    next_to_copy,
+    next_to_switch,
     parse_target,
     why_no_undo,
 )
@@ -25,55 +27,82 @@ def machine(name: str, build: Build = OLD, **more: Any) -> MachineSoftware:
     return MachineSoftware(node=name, name=name, version=build.version, build=build, **more)
 
 
-def following(
-    *machines: MachineSoftware, target: UpdateTarget = WISH, busy: str = ""
-) -> str | None:
-    found = next_machine(target, [machine("source", NEW), *machines], "boss", [busy])
-    return None if found is None else found.name
+def ready(name: str, build: Build = OLD, **more: Any) -> MachineSoftware:
+    return machine(name, build, copied_build=NEW.id, **more)
+
+
+def copying(*machines: MachineSoftware, target: UpdateTarget = WISH) -> list[str]:
+    return [one.name for one in next_to_copy(target, [machine("source", NEW), *machines])]
+
+
+def switching(*machines: MachineSoftware, busy: str = "") -> list[str]:
+    return [one.name for one in next_to_switch(WISH, [machine("source", NEW), *machines], [busy])]
 
 
 def failure(attempt: int, *, went_back: bool) -> UpdateFailure:
     return UpdateFailure(build=NEW.id, attempt=attempt, why="It crashed.", went_back=went_back)
 
 
-def test_idle_machines_come_first_and_the_manager_last() -> None:
-    assert following(machine("boss"), machine("c"), machine("d"), busy="c") == "d"
-    assert following(machine("boss"), machine("c"), busy="c") == "c"
-    assert following(machine("boss")) == "boss"
+def test_no_machine_switches_before_all_have_copied_the_version() -> None:
+    machines = machine("a"), machine("b", copied_build="c" * 16), ready("c")
+    assert (copying(*machines), switching(*machines)) == (["a", "b"], [])
+    machines = machine("a", step=UpdateStep.COPYING), ready("b"), machine("passed", NEW)
+    assert (copying(*machines), switching(*machines)) == ([], [])
 
 
-@pytest.mark.parametrize("step", [UpdateStep.COPYING, UpdateStep.FINISHING, UpdateStep.STARTING])
-def test_no_machine_begins_before_the_last_one_is_back(step: UpdateStep) -> None:
-    assert following(machine("a", NEW), machine("b", step=step), machine("c")) is None
+def test_the_canary_is_an_idle_machine_and_no_manager() -> None:
+    boss = ready("boss", is_manager=True)
+    assert switching(boss, ready("c"), ready("d"), busy="c") == ["d"]
+    assert switching(boss, ready("c"), busy="c") == ["c"]
+    assert switching(boss) == ["boss"]
 
 
-def test_only_the_first_machine_has_to_pass_its_trial_before_the_next() -> None:
-    on_canary = machine("b", NEW, step=UpdateStep.CANARY)
-    assert following(on_canary, machine("c")) is None
-    assert following(machine("a", NEW), on_canary, machine("c")) == "c"
+@pytest.mark.parametrize("step", [UpdateStep.FINISHING, UpdateStep.STARTING, UpdateStep.CANARY])
+def test_no_machine_follows_before_the_canary_has_passed(step: UpdateStep) -> None:
+    build = OLD if step is UpdateStep.FINISHING else NEW
+    assert switching(machine("a", build, step=step), ready("b")) == []
 
 
-def test_a_machine_that_went_back_stops_this_attempt_and_comes_last_in_the_next() -> None:
+def test_after_the_canary_all_others_switch_together() -> None:
+    passed, slow = machine("a", NEW), ready("d", step=UpdateStep.FINISHING)
+    assert switching(passed, ready("b"), ready("c"), slow, busy="c") == ["b", "c"]
+
+
+def test_a_machine_that_went_back_stops_this_attempt_and_is_not_the_next_canary() -> None:
     assert must_stop(WISH, [machine("a", failure=failure(7, went_back=True))])
-    earlier = machine("a", failure=failure(6, went_back=True))
+    earlier = ready("a", failure=failure(6, went_back=True))
     assert not must_stop(WISH, [earlier])
-    assert following(earlier, machine("boss")) == "boss"
-    assert following(earlier) == "a"
+    assert switching(earlier, ready("boss", is_manager=True)) == ["boss"]
+    assert switching(earlier) == ["a"]
 
 
 def test_machines_that_cannot_take_the_version_keep_back_no_other() -> None:
     unable = machine("a", failure=failure(7, went_back=False)), machine("b", by_hand="Use apt.")
     assert not must_stop(WISH, unable)
-    assert following(*unable) is None
-    assert following(*unable, machine("c")) == "c"
+    assert (copying(*unable), switching(*unable)) == ([], [])
+    assert switching(*unable, ready("c")) == ["c"]
+
+
+def test_the_newer_branch_waits_until_the_older_machines_have_brought_their_frames() -> None:
+    def awaits(other: MachineSoftware) -> bool:
+        older = [other.node] if other.build == OLD else []
+        return awaits_other_versions(WISH, [machine("source", NEW), other], older)
+
+    assert awaits(machine("a"))
+    assert awaits(ready("a", step=UpdateStep.FINISHING))
+    assert awaits(machine("a", NEW, step=UpdateStep.STARTING))
+    assert not awaits(machine("a", NEW, step=UpdateStep.CANARY))
+    assert not awaits(machine("a", by_hand="Use apt."))
+    same_log = [machine("source", NEW), machine("a")]
+    assert not awaits_other_versions(WISH, same_log, other_versions=())
 
 
 def test_a_build_replaces_one_that_is_not_older_only_if_it_is_as_new_and_chosen() -> None:
     chosen = WISH._replace(is_chosen=True)
     other = machine("a", Build(id="c" * 16, version=NEW.version))
-    assert (following(other), following(other, target=chosen)) == (None, "a")
+    assert (copying(other), copying(other, target=chosen)) == ([], ["a"])
     later = machine("a", Build(id="c" * 16, version=NEW.version, committed_s=1))
-    assert following(later, target=chosen) is None
+    assert copying(later, target=chosen) == []
     assert [parse_target(str(one)) for one in (WISH, chosen, "stopped")] == [WISH, chosen, None]
 
 
@@ -84,13 +113,6 @@ def test_the_offer_counts_the_machines_that_the_farm_can_update() -> None:
     assert report.machines[3].text == "is not updated by the farm. Use apt."
     running = farm_update(machines, (), WISH)
     assert (running.offer, running.headline) == ("", "Updating to 0.10.0: 2 machines left.")
-
-
-def test_a_machine_that_would_refuse_the_version_is_told_to_update_by_hand() -> None:
-    machines = [machine("a", NEW), machine("b", Build(id="c" * 16, version="0.5.0", formats="1"))]
-    report = farm_update(machines, (), WISH)
-    assert (report.offer, report.is_running, report.machines[1].state) == ("", False, "by-hand")
-    assert "by hand" in report.machines[1].text
 
 
 def test_a_later_commit_with_the_same_number_is_offered_by_its_time() -> None:
@@ -131,4 +153,4 @@ def test_undoing_concerns_only_the_machines_of_the_last_update() -> None:
 def test_an_update_is_not_undone_after_a_new_format_or_during_a_restart() -> None:
     assert why_no_undo([updated("a", step=UpdateStep.CANARY)]) == ""
     assert "newer format" in why_no_undo([updated("a"), updated("b", can_go_back=False)])
-    assert "b has restarted" in why_no_undo([updated("a"), machine("b", step=UpdateStep.COPYING)])
+    assert "wait for b" in why_no_undo([updated("a"), machine("b", step=UpdateStep.COPYING)])
