@@ -189,6 +189,16 @@ class Disk:
         self._match_log_to_database()
         self.written = self.synced.copy()
 
+    def save(self) -> tuple[Log, Farm]:
+        """Return a copy of what a stopped node has."""
+        return self.synced.copy(), self.durable.live.copy()
+
+    def restore(self, saved: tuple[Log, Farm]) -> None:
+        """Replace what a stopped node has."""
+        log, farm = saved
+        self.written, self.synced = log.copy(), log
+        self.database = self.durable = Database(farm)
+
     def _match_log_to_database(self) -> None:
         """Begin the log after the database, if the database is ahead of the synced log."""
         metadata, log = self.durable.live.metadata, self.synced

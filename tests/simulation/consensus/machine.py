@@ -23,7 +23,7 @@ from flamenco_p2p.raft.effects import (
 )
 from flamenco_p2p.raft.initial_state import InitialState
 from flamenco_p2p.raft.messages import Envelope
-from flamenco_p2p.raft.types import NO_MEMBER, GenerationId, MemberId
+from flamenco_p2p.raft.types import NEVER_VOTES, NO_MEMBER, GenerationId, MemberId
 from tests.simulation.consensus.checks.while_running import Checks
 from tests.simulation.consensus.disk import Disk
 from tests.simulation.consensus.driver import Driver
@@ -75,6 +75,8 @@ class Machine:
         self.rng = env.world.rng(f"machine {number}")
         self.disk = Disk(env.world, self.name, env.options, self._stored)
         self.wall_skew_ms = 0
+        self.version = 0
+        self.way_back = None  # of a canary: its former version, and what its disk had
         self._driver: Driver | None = None
         self._inbox: list[Event] = []
         self._drift = 1 + self.rng.uniform(-env.options.drift, env.options.drift)
@@ -170,10 +172,14 @@ class Machine:
     def _others(self) -> list[Machine]:
         return [machine for machine in self.env.machines if machine is not self]
 
+    def report_health(self) -> None:
+        self._report_health(self.starts)
+
     def _report_health(self, start: int) -> None:
         """Tell the core how fit this machine is. It is isolated while all others are off."""
         isolated = not any(other.up for other in self._others())
-        health = Health(weight=self._weight, zone=f"z{self.number % 2}", isolated=isolated)
+        weight = self._weight if self.way_back is None else NEVER_VOTES
+        health = Health(weight=weight, zone=f"z{self.number % 2}", isolated=isolated)
         self._deliver(start, health)
 
     def stall(self, seconds: float, *, clock_stops: bool = False, keeps: float = 1.0) -> None:

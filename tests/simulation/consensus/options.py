@@ -10,7 +10,7 @@ FAULTS = (
     "halves", "thirds", "one way", "leader alone", "crash", "crash some", "crash all",
     "suspend", "stall", "leave", "sleep", "slow disk", "wall jump", "slow link", "disconnect",
 )  # fmt: skip
-PROFILES = ("generations", "raft", "many", "quiet", "locks")
+PROFILES = ("generations", "raft", "many", "quiet", "locks", "updates")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -51,7 +51,8 @@ class Options:
 def derive(seed: int, profile: str = "generations") -> Options:
     """Return the options of a seed."""
     rng = Random(f"options/{profile}/{seed}")
-    return (_generations, _raft, _many, _quiet, _locks)[PROFILES.index(profile)](seed, rng)
+    derivations = (_generations, _raft, _many, _quiet, _locks, _updates)
+    return derivations[PROFILES.index(profile)](seed, rng)
 
 
 def _fault_kinds(rng: Random) -> tuple[str, ...]:
@@ -88,6 +89,13 @@ def _locks(seed: int, rng: Random) -> Options:
     """Return options for a small farm that is locked, loses laptops and gets them back."""
     nodes, pause_s = rng.choice((2, 3, 3, 4, 5)), rng.choice((4.0, 8.0, 16.0))
     options = replace(_generations(seed, rng), profile="locks", start="together", duration_s=90.0)
+    return replace(options, nodes=nodes, pause_s=pause_s, client_s=(0.05, 0.4))
+
+
+def _updates(seed: int, rng: Random) -> Options:
+    """Return options for a small farm whose machines change their versions."""
+    nodes, pause_s = rng.choice((1, 2, 3, 3, 4, 5)), rng.choice((4.0, 8.0, 16.0))
+    options = replace(_generations(seed, rng), profile="updates", duration_s=90.0)
     return replace(options, nodes=nodes, pause_s=pause_s, client_s=(0.05, 0.4))
 
 

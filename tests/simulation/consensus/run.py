@@ -14,6 +14,7 @@ from tests.simulation.consensus.machine import Environment, Machine
 from tests.simulation.consensus.network import Network
 from tests.simulation.consensus.options import Options
 from tests.simulation.consensus.transcript import Names, Transcript
+from tests.simulation.consensus.updates import Updates
 from tests.simulation.consensus.workload import Workload
 from tests.simulation.consensus.world import World
 
@@ -61,6 +62,7 @@ class Run:
         self.workload = Workload(self.env)
         self.faults = Faults(self.env)
         self.locks = Locks(self.env, self.workload) if options.profile == "locks" else None
+        self.updates = Updates(self.env) if options.profile == "updates" else None
         self.healed_s = 0.0
         self.failovers_s: list[float] = []
 
@@ -74,6 +76,8 @@ class Run:
         else:
             self.faults.start()
             world.run(self.options.duration_s)
+        if self.updates is not None:
+            self.updates.finish()
         self.faults.heal()
         if self.locks is not None:
             self.locks.bring_all_back()

@@ -64,13 +64,14 @@ def generation_of(metadata: SnapshotMetadata) -> GenerationId:
 class Farm:
     """A database at one index. `digest`: of all rows and the indices of their last changes."""
 
-    __slots__ = ("_children", "access", "digest", "metadata", "newest", "rows", "stamps")
+    __slots__ = ("_children", "access", "digest", "metadata", "newest", "rows", "stamps", "version")
 
     def __init__(self) -> None:
         self.metadata = SnapshotMetadata()
         self.rows: dict[Key, Value] = {}
         self.stamps: dict[Key, int] = {}  # index of the last change
         self.access: dict[str, str] = {}
+        self.version = 0  # of the program; it leaves a trace in `digest` with each entry
         self.digest = 0
         self.newest = 0  # the greatest timestamp
         self._children: dict[int | str, tuple[Key, ...]] = {}
@@ -82,7 +83,7 @@ class Farm:
         copied.rows = self.rows.copy()
         copied.stamps = self.stamps.copy()
         copied.access = self.access
-        copied.digest = self.digest
+        copied.digest, copied.version = self.digest, self.version
         copied.newest = self.newest
         copied._children = self._children.copy()
         return copied
@@ -92,6 +93,7 @@ class Farm:
         if entry.kind in KINDS_WITH_ROWS:
             for key, value in unpack_rows(entry.payload):
                 self._merge(key, value, entry.index)
+        self.digest ^= hash((self.version, entry.index)) if self.version else 0
         self.metadata = apply_to_metadata(self.metadata, entry)
 
     def changed_after(self, known: int) -> Rows:

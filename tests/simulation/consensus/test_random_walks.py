@@ -22,12 +22,14 @@ SEEDS_PER_PROFILE = {
     "many": max(3, SEEDS // 20),
     "quiet": max(3, SEEDS // 20),
     "locks": SEEDS // 2,
+    "updates": SEEDS // 2,
 }
 PLANTED_BUGS = (
     "joins without sending rows",
     "driver sends before the write is durable",
     "seal does not stop proposals",
     "merges into a newcomer",
+    "a new version goes on with the old log",
 )
 ROOT = Path(__file__).parents[3]
 pytestmark = pytest.mark.timeout(600 + 6 * SEEDS)  # ten times as long as on an idle machine

@@ -153,6 +153,11 @@ class Checks:
                 self._former_members.add(machine.durable_mid)
             machine.durable_mid = hard_state.member_id
 
+    def on_restored(self, machine: Machine) -> None:
+        """A machine that goes back with its data is the member again that it was then."""
+        self.on_synced(machine)
+        self._former_members.discard(machine.durable_mid)
+
     # --- messages
 
     def on_send(self, machine: Machine, envelope: Envelope) -> None:

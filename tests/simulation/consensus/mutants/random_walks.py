@@ -11,7 +11,7 @@ from time import perf_counter
 from typing import NamedTuple
 
 from tests.simulation import core_mutants
-from tests.simulation.consensus.mutants import in_driver, in_merging
+from tests.simulation.consensus.mutants import in_driver, in_merging, in_updates
 from tests.simulation.consensus.options import derive
 from tests.simulation.consensus.run import simulate
 
@@ -34,6 +34,7 @@ MUTANTS = (
     {name: core_mutants.MUTANTS[name] for name in CORE_MUTANTS}
     | in_merging.MUTANTS
     | in_driver.MUTANTS
+    | in_updates.MUTANTS
 )
 RAFT_PROFILE_MUTANTS = frozenset({  # found in runs of the profile "raft"
     "vote is stored with a new term only",
@@ -72,6 +73,7 @@ def find_bug(name: str, max_seeds: int) -> Finding:
     plant(name)
     profile = "raft" if name in RAFT_PROFILE_MUTANTS else "generations"
     profile = "locks" if "newcomer" in name else profile
+    profile = "updates" if name in in_updates.MUTANTS else profile
     for seed in range(1, max_seeds + 1):
         outcome = simulate(derive(seed, profile))
         if outcome.broken in MISFITS:
