@@ -17,7 +17,9 @@ def _leads_at_once() -> None:
         branch = new_version.branch_off(history, node, rng, wall_ms)
         genesis = msgpack.decode(branch.entries[0].payload, type=GenesisPayload)
         payload = msgpack.encode(structs.replace(genesis, voters=(branch.hard_state.member_id,)))
-        return structs.replace(branch, entries=(structs.replace(branch.entries[0], payload=payload),))
+        return structs.replace(
+            branch, entries=(structs.replace(branch.entries[0], payload=payload),)
+        )
 
     replace(updates, "branch_off", careless)
 

@@ -42,6 +42,14 @@ async def test_a_waiting_worker_gets_a_job_that_is_no_longer_held_back(
     assert await farm.manager.dispatch.long_poll(anna, wait_s=30) is not None
 
 
+async def test_jobs_stay_held_back_while_another_part_of_the_farm_has_them(farm: SmallFarm) -> None:
+    await farm.job(Task())
+    anna, answers = await farm.worker(), [False, True]
+    await farm.management.start_managing(0.01, waits_longer=answers.pop)
+    assert await farm.manager.dispatch.long_poll(anna, wait_s=30) is not None
+    assert not answers
+
+
 async def test_a_worker_with_tasks_of_two_jobs_is_named_for_both(farm: SmallFarm) -> None:
     jobs = [await farm.job(Task()), await farm.job(Task())]
     anna = await farm.worker("anna")
