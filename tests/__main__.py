@@ -83,14 +83,16 @@ def run_lanes(names: Sequence[str], options: Sequence[str]) -> int:
             failed = run_lane(lanes[0], options)
             ended = [side_by_side.Ended(lanes[0], failed, time.monotonic() - began_s)]
     show_costs(results, ended)
-    failed = any(one.failed for one in ended)
+    for one in ended:
+        sys.stdout.write(one.end_of_failure)
+    failed = ", ".join(one.lane for one in ended if one.failed)
     for one in results:
         if one.outcome in ("failed", "error"):
             print(f"FAILED {one.test}: {one.message[-500:]}")  # noqa: T201 -- this is a command
     counts = summary(results)
-    verdict = "; a check or test has FAILED, see above" if failed else ""
+    verdict = f"; FAILED: {failed}" if failed else ""
     print(f"{', '.join(lanes)}: {counts}, {time.monotonic() - began_s:.0f} s{verdict}")  # noqa: T201 -- this is a command
-    return int(failed)
+    return int(bool(failed))
 
 
 def show_costs(results: Sequence[Result], ended: Sequence[side_by_side.Ended]) -> None:

@@ -64,7 +64,9 @@ def main(arguments: Sequence[str]) -> int:
         unit = executor.submit(run_quick_lane, output := BytesIO())
         farms = run_pytest([*in_parallel(3), "-m", "windows"], variables)
     sys.stdout.buffer.write(output.getvalue())
-    return int(any((farms, unit.result(), types.result())))
+    statuses = {"farms": farms, "quick lane": unit.result(), "types": types.result()}
+    print("Exit statuses:", statuses)  # noqa: T201 -- this is a command
+    return int(any(statuses.values()))
 
 
 def has_wine() -> bool:

@@ -5,6 +5,8 @@ from collections.abc import Mapping, Sequence
 
 from tests.tools.lanes.results import Result
 
+FILES_HEADING = "Processor s  Elapsed s  Lane       File"
+
 
 def of_files(results: Sequence[Result]) -> list[str]:
     """Return a heading, and a line for each file in each lane; the costliest comes first."""
@@ -16,7 +18,7 @@ def of_files(results: Sequence[Result]) -> list[str]:
         for (lane, file), tests in files.items()
     ]
     lines = ("{:11.0f} {:10.0f}  {:9}  {}".format(*row) for row in sorted(rows, reverse=True))
-    return ["Processor s  Elapsed s  Lane       File", *lines]
+    return [FILES_HEADING, *lines]
 
 
 def of_lanes(results: Sequence[Result], elapsed_s: Mapping[str, float]) -> list[str]:

@@ -11,17 +11,21 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from tempfile import TemporaryFile
 from typing import NamedTuple
 
+from tests.tools.lanes import costs
 from tests.tools.lanes.running import ROOT, in_parallel
 
 AT_ONCE = 2 if sys.platform == "linux" else 1  # only Linux gives each a network of its own
 PROCESSES = 3
 """Of each lane. More would waste time, as each running node needs some even while it waits."""
+REPEATED = 4000  # characters
 
 
 class Ended(NamedTuple):
     lane: str
     failed: bool
     elapsed_s: float
+    end_of_failure: str = ""
+    """The last lines of a lane that has failed, to repeat at the end of a long log."""
 
 
 def run(lanes: Sequence[str], options: Sequence[str]) -> list[Ended]:
@@ -44,4 +48,14 @@ def _run_lane(lane: str, options: Sequence[str]) -> tuple[Ended, bytes]:
     with TemporaryFile() as output:  # a program that is left behind would keep a pipe open
         status = subprocess.call(command, cwd=ROOT, stdout=output, stderr=subprocess.STDOUT)
         output.seek(0)
-        return Ended(lane, bool(status), time.monotonic() - began_s), output.read()
+        written = output.read()
+    end = (
+        f"{lane} ended with status {status}:\n{_without_costs(written)[-REPEATED:]}"
+        if status
+        else ""
+    )
+    return Ended(lane, bool(status), time.monotonic() - began_s, end), written
+
+
+def _without_costs(output: bytes) -> str:
+    return output.decode(errors="replace").partition(costs.FILES_HEADING)[0]
