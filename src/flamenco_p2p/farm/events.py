@@ -123,7 +123,7 @@ class ThumbnailStored(Struct, frozen=True, kw_only=True):
     key: TaskKey
     frame: int
     at_ms: int
-    worker: WorkerId | None = None  # None: older nodes do not tell
+    worker: WorkerId | None = None  # None: the thumbnail does not name it
 
 
 class ThumbnailsCopied(Struct, frozen=True, kw_only=True):

@@ -76,7 +76,7 @@ async def test_the_repeats_of_a_loop_go_to_the_machine_with_their_picture(
             done[worker].append((await does(farm, worker, COPY)).no)
     assert done == {anna: [4, 10, 16, 22], berta: [2, 8, 14, 20]}
     (attempt,) = await TaskHistory(farm.reads).attempts(first)
-    assert attempt.completion.holds == HoldReport(found=18)  # as older members store it
+    assert attempt.completion.holds == HoldReport(found=18)
 
 
 def test_chunks_with_the_same_pictures_are_one_hold() -> None:
