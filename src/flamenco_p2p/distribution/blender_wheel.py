@@ -7,7 +7,6 @@ PyPI, and the Python that it needs from conda-forge. `blender_fetch` gets them.
 import os
 import platform
 import re
-import sys
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -15,6 +14,7 @@ from typing import Final, NamedTuple
 
 from flamenco_p2p.bundled_files import bundled_file
 from flamenco_p2p.common.machine.node_search import user_folder
+from flamenco_p2p.system.tools import runs_on
 
 PYTHON_VARIABLE: Final = "FLAMENCO_P2P_EMBEDDED_PYTHON"
 FOLDER: Final = "embedded-blender"
@@ -70,9 +70,9 @@ class PinnedBlender(NamedTuple):
 
 
 def own_system() -> str:
-    if sys.platform == "win32":
+    if runs_on("win32"):
         return "windows-x64"  # Windows on ARM runs these programs, too
-    if sys.platform == "darwin":
+    if runs_on("darwin"):
         return f"macos-{platform.machine()}"
     return f"{'linux' if platform.libc_ver()[0] == 'glibc' else 'other'}-{platform.machine()}"
 
