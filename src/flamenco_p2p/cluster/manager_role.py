@@ -2,7 +2,7 @@
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from contextlib import suppress
 from typing import Protocol
 
@@ -11,7 +11,7 @@ from flamenco_p2p.cluster.membership import Membership
 from flamenco_p2p.cluster.status import ClusterStatus
 from flamenco_p2p.common.errors import FarmError
 from flamenco_p2p.farm.decisions import AcceptFarmMerge, AddTrustedNetwork, AdmitNode, CreateFarm
-from flamenco_p2p.farm.ids import FarmId
+from flamenco_p2p.farm.ids import FarmId, NodeId
 from flamenco_p2p.raft import effects as e
 from flamenco_p2p.raft.types import node_id_of
 
@@ -79,10 +79,12 @@ class LeaderDuties:
             return
         with suppress(FarmError):  # The loop in `run` tries again later.
             await self._found_farm()
+            await self._adopt_farm_of_other_version()
         if not self._replica.status.accepts_proposals:
             return
         await manager_role.start_managing(
-            _inherited_jobs_delay_s(status), self.holds_inherited_jobs
+            inherited_jobs_delay_s(status, self._membership.other_versions()),
+            self.holds_inherited_jobs,
         )
         self._cluster_status.is_manager = True
         self._cluster_status.notify_changed()
@@ -140,13 +142,15 @@ class LeaderDuties:
                 await self._replica.propose(AcceptFarmMerge(farm=other.farms[0], name=other.farm))
 
 
-def _inherited_jobs_delay_s(status: e.RaftStatus) -> float:
+def inherited_jobs_delay_s(status: e.RaftStatus, other_versions: Container[NodeId]) -> float:
     """Return how long a cut-off minority of the farm assigns no tasks of existing jobs.
 
     The other part of the farm may work on these jobs. Without the delay, workstations that an
     access point has cut off from each other would all render the same job. The delay ends early if
     the parts merge, or the missing voters are back.
     """
+    if any(node_id_of(voter) in other_versions for voter in status.missing_voters):
+        return INHERITED_DELAY_LEARNER_S  # They evidently go on, and a person will update them.
     if not status.incomplete or not status.missing_voters:
         return 0.0
     return INHERITED_DELAY_VOTER_S if status.forked_by_voter else INHERITED_DELAY_LEARNER_S
