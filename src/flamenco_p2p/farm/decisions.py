@@ -177,15 +177,6 @@ class AcceptFarmMerge(Decision, frozen=True, kw_only=True, tag="AcceptFarm"):
     name: str
 
 
-class RaiseLevel(Decision, frozen=True, kw_only=True):
-    """Migrate the tables to this level, and allow log entries that need it.
-
-    Programs that do not support the level cannot apply any further entries.
-    """
-
-    level: int
-
-
 class SaveHookProgress(Decision, frozen=True, kw_only=True, omit_defaults=True):
     """Store a hook's progress, as JSON text, without an event.
 

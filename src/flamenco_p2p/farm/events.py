@@ -165,10 +165,6 @@ class JobMerged(Struct, frozen=True, kw_only=True):
     job: JobId
 
 
-class LevelRaised(Struct, frozen=True, kw_only=True):
-    level: int
-
-
 class StateHashAgreed(Struct, frozen=True, kw_only=True):
     """The correct hash of all rows after the log entry `index`."""
 
@@ -204,7 +200,6 @@ Event = (
     | TrustedNetworkAdded
     | AttemptsMerged
     | JobMerged
-    | LevelRaised
     | StateHashAgreed
     | LifeCycle
 )

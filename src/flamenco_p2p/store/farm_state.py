@@ -92,7 +92,6 @@ HANDLERS: dict[type, Callable[[UnitOfWork, Any], Assignment | None]] = {
     d.AcceptFarmMerge: farm.add_farm_id,
     d.AdmitNode: farm.admit_node,
     d.AddTrustedNetwork: farm.add_trusted_network,
-    d.RaiseLevel: farm.raise_farm_level,
     d.CheckConsistency: farm.check_consistency,
     d.ChangeSettings: farm.change_settings,
     d.ChangeAccess: farm.change_access,

@@ -19,10 +19,6 @@ log = logging.getLogger(__name__)
 ROWS_AT_ONCE = 200
 
 
-def newest_level() -> int:
-    return FORMAT
-
-
 def open_tables(path: Path) -> sqlite3.Connection:
     """Open the farm's database for its only writing thread; create or upgrade its tables.
 

@@ -196,7 +196,6 @@ def _no_message(
     | farm.TrustedNetworkAdded
     | farm.AttemptsMerged
     | farm.JobMerged
-    | farm.LevelRaised
     | farm.StateHashAgreed
     | farm.SettingsChanged
     | farm.FileLocationChanged

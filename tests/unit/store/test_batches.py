@@ -68,7 +68,6 @@ def whole_history(folder: Path, rng: Random) -> Branch:
     farm.decide(d.ChangeAccess(rows=locking("lock", {}), deed="locked"))
     farm.decide(d.AcceptFarmMerge(farm=farm.fresh(), name="other"))
     apply_moves(farm, rng, MOVES // 4)
-    farm.decide(d.RaiseLevel(level=19))
     job = farm.job(in_set=SetMember(id="set", name="chair", size=2))
     farm.decide(NoteSetRequest(set="set", status=JobStatus.PAUSED))
     farm.decide(FollowRequests(job=job))

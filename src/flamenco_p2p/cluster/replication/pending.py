@@ -36,7 +36,6 @@ PROPOSAL_TIMEOUT_S = 10.0
 SETUP_DECISIONS: Final = (
     d.CreateFarm, d.AdmitNode, d.AddTrustedNetwork, d.RegisterWorker, d.SignOnWorker,
     d.SetWorkerStatus, d.SignOffWorker, jd.HandBackTasks, d.ForgetRequests, d.CheckConsistency,
-    d.RaiseLevel,
 )  # fmt: skip
 """A farm that has made only these decisions counts as unused, and may join another by itself."""
 

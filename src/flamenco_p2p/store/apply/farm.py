@@ -46,10 +46,6 @@ def add_trusted_network(work: UnitOfWork, decision: d.AddTrustedNetwork) -> None
     work.emit(events.TrustedNetworkAdded(fingerprint=decision.fingerprint))
 
 
-def raise_farm_level(work: UnitOfWork, decision: d.RaiseLevel) -> None:
-    work.emit(events.LevelRaised(level=decision.level))
-
-
 def check_consistency(work: UnitOfWork, decision: d.CheckConsistency) -> None:
     """Have this node hash its rows or, if the decision has a hash, publish that one for comparison.
 

@@ -36,7 +36,6 @@ from flamenco_p2p.rules.jobs import approval
 from flamenco_p2p.store.database import is_damage, is_invalid_row, open_reader, queries
 from flamenco_p2p.store.payloads import own_jobs_only
 from flamenco_p2p.store.rows import JobRow, WorkerRow
-from flamenco_p2p.store.tables import FORMAT
 
 FARM, JOBS, READS, TASKS = map(queries, ("farm", "jobs", "reads", "tasks"))
 
@@ -355,9 +354,6 @@ class FarmReads(Reader):
         return [
             Tag(id=id_, name=name, description=text) for id_, name, text in db.execute(FARM["tags"])
         ]
-
-    async def level(self) -> int:
-        return FORMAT
 
     @query
     def knows_request(self, db: sqlite3.Connection, request: RequestId) -> bool:

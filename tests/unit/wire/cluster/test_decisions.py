@@ -158,7 +158,6 @@ EXAMPLES: list[d.AnyDecision] = [
     d.MergeRows(payload=b"rows"),
     d.CheckConsistency(index=19, hash=b"hash"),
     d.AcceptFarmMerge(farm=FarmId(b"other"), name="cellar"),
-    d.RaiseLevel(level=20),
     d.SaveHookProgress(hook="hook", progress="{}", previous=b"sha", job=JOB, note="note"),
     d.ChangeAccess(rows={"key": "1"}, deed="deed", name="name", detail="detail"),
     jd.CompleteTask(
