@@ -100,7 +100,7 @@ class PretendedWorker:
         self._headers = ""
         self.id = ""
 
-    async def arrive(self, **details: str) -> None:
+    async def arrive(self, **details: object) -> None:
         """Register, sign on with these further `details`, and report as awake."""
         secret = secrets.token_hex(32)
         body: dict[str, Any] = {

@@ -25,7 +25,6 @@ from rich.console import Console
 from flamenco_p2p import routes
 from flamenco_p2p.client.farm_client import FarmClient
 from flamenco_p2p.farm.ids import FarmId, NodeId, format_id
-from flamenco_p2p.farm.workers import TEMPORARY_MARK
 from tests.bench.callers import PretendedWorker, Submitter
 from tests.bench.figures import Figure, from_times, show
 from tests.bench.many_workers import WIDTH, farm_of
@@ -143,7 +142,7 @@ async def work(visit: Visit, url: str, times: list[float]) -> None:
     """Do tasks as a simulated machine's worker; note how long each assignment takes."""
     await asyncio.sleep(visit.delay_s + 1)
     worker, end_s = PretendedWorker(url, visit.name), time.perf_counter() + STAY_S
-    await worker.arrive(software_version=f"bench{TEMPORARY_MARK}", node=format_id(visit.node))
+    await worker.arrive(is_temporary=True, node=format_id(visit.node))
     while (began_s := time.perf_counter()) < end_s:
         task = await worker.wait_for_task()
         times.append(time.perf_counter() - began_s)

@@ -1,6 +1,6 @@
 """Declares stored fields, and derives their columns, SQL and merge rules. `schema` uses it."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, StrEnum, auto
 from functools import cache
@@ -250,9 +250,8 @@ class Statement(NamedTuple):
     encoders: list[tuple[int, Callable[[Any], Any]]]
 
 
-def insert_sql(shape: Layout, columns: Iterable[str], on_conflict: str = "ABORT") -> str:
+def insert_sql(shape: Layout, columns: Sequence[str], on_conflict: str = "ABORT") -> str:
     """Return an INSERT statement with one parameter for each of these columns."""
-    columns = tuple(columns)
     names, marks = ", ".join(columns), ", ".join("?" * len(columns))
     return f"INSERT OR {on_conflict} INTO {shape.table} ({names}) VALUES ({marks})"
 
@@ -272,7 +271,7 @@ def statement(table: str, names: tuple[str, ...], on_conflict: str = "") -> Stat
     declared, shape = TABLES[table].FIELDS, layout(TABLES[table])
     fields = [declared[name] for name in names]
     if on_conflict:
-        sql = insert_sql(shape, (one.column for one in fields), on_conflict)
+        sql = insert_sql(shape, [one.column for one in fields], on_conflict)
     else:
         fields = [one for one in fields if one.role is not Role.KEY]
         sql = update_sql(shape, (one.column for one in fields))

@@ -119,6 +119,7 @@ class SmallFarm:
         node: NodeId | None = None,
         platform: str = "linux",
         software: str = "1",
+        is_temporary: bool = False,
     ) -> WorkerId:
         """Return a worker that is awake."""
         attendance = self.manager.worker_sessions
@@ -137,6 +138,7 @@ class SmallFarm:
                 blenders=blenders,
                 node=node,
                 can_fetch=node is not None,
+                is_temporary=is_temporary,
             ),
             clock.fresh_request_id(),
         )

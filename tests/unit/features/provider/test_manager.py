@@ -13,7 +13,6 @@ from flamenco_p2p.farm.cluster import NodeView
 from flamenco_p2p.farm.decisions import ChangeAccess, ForgetRequests
 from flamenco_p2p.farm.hooks import Hook
 from flamenco_p2p.farm.ids import NodeId, TagId, WorkerId, format_id
-from flamenco_p2p.farm.workers import TEMPORARY_MARK
 from flamenco_p2p.manager.workers.machines import TEMPORARY_SILENCE_MS
 from flamenco_p2p.rules.lock import locking
 from flamenco_p2p.store.reads.journal import Journal, JournalQuery
@@ -57,7 +56,7 @@ async def asked(farm: SmallFarm, after_ms: int = 0) -> int:
 
 async def temporary(farm: SmallFarm, *, works: bool = True) -> WorkerId:
     farm.nodes.append(node := replace(CLOUD, id=NodeId(secrets.token_bytes(16))))
-    worker = await farm.worker("cloud", node=node.id, software=f"1{TEMPORARY_MARK}")
+    worker = await farm.worker("cloud", node=node.id, is_temporary=True)
     if works:
         await farm.completes(worker, await farm.gets(worker))  # type: ignore[arg-type]
         await farm.gets(worker)
