@@ -13,6 +13,7 @@ from aiohttp import web
 
 from flamenco_p2p import clock
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.ids import TaskKey
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState
 from flamenco_p2p.integrations.chat import ChatChannel
@@ -23,7 +24,6 @@ from tests.unit.features.provider.test_manager import ends_in_its_first_task, wi
 from tests.unit.integrations.notifying_node import speaking, until
 from tests.unit.loopback import served
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
-from tests.unit.notices import TEST_FRAMES_READY
 
 
 class Room:
@@ -103,7 +103,7 @@ async def test_a_job_that_waits_for_approval_is_reported(tmp_path: Path) -> None
         assert await room.messages.get() == WELCOME_MESSAGE
         job = await farm.job(Task(), name="7")
         paused = jd.SetDesiredState(
-            job=job, desired=DesiredState.PAUSED, activity=TEST_FRAMES_READY
+            job=job, desired=DesiredState.PAUSED, activity="", cause=Cause.TEST_FRAMES
         )
         await farm.replica.propose(paused)
         assert "waits for approval of the test frames of “7”" in await room.messages.get()

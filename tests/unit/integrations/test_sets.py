@@ -8,6 +8,7 @@ import pytest
 from aiohttp import web
 
 from flamenco_p2p.farm import job_decisions as jd
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.ids import JobId
 from flamenco_p2p.farm.jobs import ConditionsChange, JobDependency, SetMember
 from flamenco_p2p.farm.statuses import AttemptOutcome, DesiredState
@@ -16,7 +17,6 @@ from tests.unit.integrations.notifying_node import until
 from tests.unit.integrations.test_chat import Room, managing, reported_jobs
 from tests.unit.loopback import served
 from tests.unit.manager.small_farm import SmallFarm, Task, small_farm
-from tests.unit.notices import TEST_FRAMES_READY
 
 SET = "5e700000-0000-4000-8000-000000000001"
 
@@ -110,7 +110,9 @@ async def test_approval_is_asked_for_once(studio):
         for job in await studio.submits(2, "red", "blue"):
             assert await studio.news() == []
             await studio.farm.replica.propose(
-                jd.SetDesiredState(job=job, desired=DesiredState.PAUSED, activity=TEST_FRAMES_READY)
+                jd.SetDesiredState(
+                    job=job, desired=DesiredState.PAUSED, activity="", cause=Cause.TEST_FRAMES
+                )
             )
         (line,) = await studio.news()
         assert "approval of the test frames of the set “chair” (2 to approve)" in line
