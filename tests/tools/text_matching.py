@@ -22,6 +22,7 @@ SAFE = {
     "reads what released versions have stored or sent": (
         "store/migrations", "store/sql/homes.sql: substr(sha",
     ),
+    "reads the prefix that Flamenco's workers give a failure": ("rules/activities.py: _FAILED",),
     "reads the lines of a child process": (
         "cli/addon.py: result.stdout", "submit/job_settings.py: line",
         "worker/blender/output_parser.py: line", "worker/blender/reads.py",
