@@ -5,7 +5,6 @@ import logging
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 
 from msgspec import Struct, structs
@@ -192,8 +191,8 @@ class Membership(NetworkPolicy):
 
     def _report_farm_identity(self) -> None:
         farms = tuple(sorted(self._farms()))
-        is_newcomer = partial(self.lock.is_newcomer, self.is_member)
-        self.replica.step(e.FarmIdentity(farms, self.farm_name, self.lock.record, is_newcomer))
+        lock = self.lock
+        self.replica.step(e.FarmIdentity(farms, self.farm_name, lock.record, lock.is_newcomer))
 
     @property
     def farm_name(self) -> str:

@@ -13,8 +13,8 @@ VERSION = 1
 MAX_MESSAGE_BYTES = 1024 * 1024
 
 LogPosition = tuple[int, int, int]  # depth of the generation in the lineage, term, index
-AccessRecord = tuple[str, ...] | None
-"""What has let the sender into a locked farm, by its own history. None: it is too old to say."""
+AccessRecord = tuple[str, ...]
+"""What has let the sender into a locked farm, by its own history."""
 
 
 class Message(Struct, frozen=True, array_like=True, tag=True):
@@ -111,7 +111,7 @@ class Beacon(Message, frozen=True, array_like=True, tag=20):
     unused: bool
     sealed: bool
     members: int
-    record: AccessRecord = None
+    record: AccessRecord = ()
 
 
 class BeaconReport(Message, frozen=True, array_like=True, tag=21):
@@ -209,7 +209,7 @@ class RowChunk(Message, frozen=True, array_like=True, tag=31):
     sealed: int
     last: int
     ticket: int
-    record: AccessRecord = None
+    record: AccessRecord = ()
 
 
 class RowChunkCommitted(Message, frozen=True, array_like=True, tag=32):

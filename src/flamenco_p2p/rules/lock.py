@@ -355,13 +355,6 @@ def ended_by_others(access: Access, key: bytes) -> frozenset[str]:
     }
 
 
-def presumed_record(access: Access, node: NodeId, *, is_member: bool) -> tuple[str, ...]:
-    """Return the record to assume for a node of version 0.2.0, which sends no record."""
-    if is_member:
-        return record_of(access, node)
-    return tuple(_admission(one) for one in access.admissions.get(node, ()) if one.removed)
-
-
 class NewcomerRows:
     """Selects the table rows that a locked farm takes over from a machine that has just joined.
 

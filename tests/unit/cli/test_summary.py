@@ -9,6 +9,7 @@ from flamenco_p2p.cli.summary import (
 )
 from flamenco_p2p.client.base_client import as_record
 from flamenco_p2p.common.jobs.progress import progress_text
+from flamenco_p2p.farm.activity import Cause
 from flamenco_p2p.farm.job_views import JobView
 from flamenco_p2p.library.lookup import ListedSet
 from flamenco_p2p.library.views import view_of
@@ -69,6 +70,7 @@ def test_a_deleted_set_is_summed_up_from_its_jobs() -> None:
 
 def test_a_job_that_goes_on_does_not_show_why_it_had_stopped() -> None:
     def shown(status: str) -> str:
-        return activity_text(as_record({"status": status, "activity": "Failed: no disk"}, Job))
+        job = {"status": status, "activity": "Failed: no disk", "cause": Cause.FAILED_TASK.value}
+        return activity_text(as_record(job, Job))
 
     assert (shown("failed"), shown("active")) == ("Failed: no disk", "")

@@ -5,7 +5,7 @@ import pytest
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.lock import AdmittedMachine
 from flamenco_p2p.rules import lock as rows
-from flamenco_p2p.rules.lock import is_newcomer, presumed_record, record_of
+from flamenco_p2p.rules.lock import is_newcomer, record_of
 
 NODE, STUDIO, OLD, NEW = b"n" * 16, b"s" * 32, b"o" * 32, b"w" * 32
 LOCKED = rows.locking("one", {OLD: AdmittedMachine(node=format_id(NODE), name="laptop")})
@@ -37,11 +37,3 @@ def test_a_machine_is_new_until_its_history_has_what_lets_it_in(farm, own, expec
 def test_a_history_that_a_removed_machine_has_unlocked_is_new_whoever_brings_it():
     record = record_of(rows.parse_access(LOCKED | OWN_UNLOCK), b"another node")
     assert is_newcomer(rows.parse_access(REMOVED), b"another node", record)
-
-
-@pytest.mark.parametrize("farm", [RETURNED, REMOVED | UNLOCK])
-def test_an_older_version_is_new_until_the_farm_lists_it(farm):
-    access = rows.parse_access(farm)
-    for is_member in (False, True):
-        record = presumed_record(access, NODE, is_member=is_member)
-        assert is_newcomer(access, NODE, record) is not is_member

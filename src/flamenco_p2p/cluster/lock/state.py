@@ -83,11 +83,7 @@ class LockState:
         """
         return rules.record_of(self.stored, self._node)
 
-    def is_newcomer(
-        self, is_member: Callable[[NodeId], bool], node: NodeId, record: AccessRecord
-    ) -> bool:
-        if record is None:
-            record = rules.presumed_record(self.access, node, is_member=is_member(node))
+    def is_newcomer(self, node: NodeId, record: AccessRecord) -> bool:
         return rules.is_newcomer(self.access, node, record)
 
     def may_introduce(self, manager: bytes) -> bool:

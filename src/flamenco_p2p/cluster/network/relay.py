@@ -71,6 +71,7 @@ class Relay:
         self._peers = peers
         self._ports: dict[NodeId, asyncio.Server] = {}
         self._opening = asyncio.Lock()
+        self._has_ended = False
         # These connections to the loopback ports are accepted, but not yet passed on to their node.
         self._waiting: set[asyncio.StreamWriter] = set()
         self._relay_of: dict[NodeId, NodeId] = {}
@@ -87,13 +88,17 @@ class Relay:
                 while True:
                     group.create_task(_without_errors(await self._work.get()))
         finally:
-            await _close(*self._ports.values())
+            self._has_ended = True
+            async with self._opening:
+                await _close(*self._ports.values())
             for writer in self._waiting:
                 writer.close()
 
     async def address_of(self, node: NodeId) -> Address:
         """Return the address on this machine that leads to a node. Raises `OSError`."""
         async with self._opening:
+            if self._has_ended:  # A connection that a peer has opened outlives `run` for a moment.
+                raise ConnectionAbortedError
             if node not in self._ports:
                 accept = partial(self._accept, node)
                 self._ports[node] = await asyncio.start_server(accept, _LOOPBACK, 0)

@@ -377,7 +377,8 @@ class Transport:
             async with background(self._reachability.watch(connection)):
                 await connection.run(self._on_frame)
         except Exception:  # One peer must not end the connections to all others.
-            log.exception("the connection to %s failed", peer_greeting.name)
+            if self._running:
+                log.exception("the connection to %s failed", peer_greeting.name)
         finally:
             self._on_disconnected(connection)
             await connection.close_socket()

@@ -18,6 +18,7 @@ JOB: dict[str, Any] = {
     "blocklist": [], "type": "simple-blender-render", "priority": 50,
     "created": "2026-02-03T14:15:16.5Z",
     "summary": {"state": "rendering", "done": 12, "total": 100, "noun": "frame", "machines": 2},
+    "view": {"state": "rendering", "progress": "12 of 100 frames"},
 }  # fmt: skip
 
 

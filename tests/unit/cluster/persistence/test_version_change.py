@@ -15,7 +15,7 @@ from flamenco_p2p.cluster.persistence.recovery import RAFT_DB, SNAPSHOT_FOLDER
 from flamenco_p2p.cluster.persistence.way_back import FOLDER, WayBack
 from flamenco_p2p.common.errors import ProgramTooOld
 from flamenco_p2p.raft.types import MemberId
-from flamenco_p2p.store import database, migrations, tables
+from flamenco_p2p.store import database, tables
 from flamenco_p2p.store.snapshots import FARM_DB, stored_snapshots
 from tests.support.sweeps import LONG
 from tests.unit.cluster.replicas import alone, job_id, node_id
@@ -30,12 +30,13 @@ def next_version(*, new_format: bool = True):
         if new_format:
             patch.setattr(version_change, "FORMAT", tables.FORMAT + 1)
             patch.setattr(tables, "FORMAT", tables.FORMAT + 1)
-            patch.setattr(migrations, "upgrade_tables", _add_column)
+            patch.setattr(tables, "upgrade_tables", _add_column)
         yield
 
 
 def _add_column(db: sqlite3.Connection) -> None:
     db.execute("ALTER TABLE nodes ADD COLUMN colour TEXT")  # fails if it is done twice
+    db.execute(f"PRAGMA user_version = {tables.FORMAT}")
 
 
 @pytest.fixture
