@@ -100,7 +100,6 @@ class KeptFrameFiles:
     _doubts: Doubts = field(default_factory=Doubts)
     checked: list[CheckedFrame] = field(default_factory=list)
     unsuited: set[int] = field(default_factory=set)
-    # This is the version of the farm's tables, which tells what its workers can do.
 
     async def add_to_job(self) -> list[int]:
         """Add the old files to the job's field `keep`, and return the frames that cannot be kept.

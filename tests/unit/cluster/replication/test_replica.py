@@ -398,7 +398,7 @@ async def test_after_a_conflicting_log_entry_the_node_restarts_as_a_new_member(
 
 
 def resume(number: int) -> jd.SetDesiredState:
-    """Return a decision with a field that older levels lack."""
+    """Return a decision that resumes a job."""
     return jd.SetDesiredState(
         job=job_id(number), desired=DesiredState.ACTIVE, activity="", cause=next(iter(Cause))
     )
