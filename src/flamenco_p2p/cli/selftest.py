@@ -273,7 +273,7 @@ class SelfTest:
             self._target, self._job.id, str(self._results), self._display.notice, print_note
         )
         async with connected_node(self._target) as farm:
-            outputs = [one async for one in farm.job_outputs(self._job.id)]
+            outputs = [one async for one in farm.made_files(self._job.id)]
             remarks = (await farm.call(routes.FETCH_JOB_DETAILS, self._job.id)).remarks
         problems = await asyncio.to_thread(find_result_errors, self._results, outputs)
         if problems:

@@ -1,13 +1,13 @@
 """The methods of `FarmClient` for uploading and downloading the files of jobs."""
 
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
-from contextlib import suppress
+from contextlib import aclosing, suppress
 from operator import itemgetter
 
 from msgspec import UNSET, structs
 
 from flamenco_p2p import routes
-from flamenco_p2p.client.base_client import BaseClient, as_record
+from flamenco_p2p.client.base_client import AnyJson, BaseClient, as_record
 from flamenco_p2p.client.errors import FarmSaid
 from flamenco_p2p.farm.files import Blob
 from flamenco_p2p.wire.files.transferred_files import (
@@ -50,8 +50,14 @@ class FileMethods(BaseClient):
                 )
         return files
 
-    async def job_outputs(self, job: str) -> AsyncGenerator[MadeFile]:
+    async def made_files(self, job: str) -> AsyncGenerator[MadeFile]:
         """Yield the results of a job whose files the farm copies."""
+        async with aclosing(self.job_outputs(job)) as outputs:
+            async for output in outputs:
+                yield as_record(output, MadeFile)
+
+    async def job_outputs(self, job: str) -> AsyncGenerator[AnyJson]:
+        """Yield the same as JSON, for people's scripts such as `examples/review_upload.py`."""
         query: dict[str, str] = {}
         identity = itemgetter("task_id", "epoch", "path")  # two nodes may have other versions of it
         async for page in self.pages(routes.FETCH_JOB_OUTPUTS, job, fresh=True):
@@ -64,7 +70,7 @@ class FileMethods(BaseClient):
                     here = {identity(one): one for one in own["outputs"]}
             for output in page.json["outputs"]:
                 seen = here.get(identity(output), {})
-                yield as_record(output | seen if seen.get("home") else seen | output, MadeFile)
+                yield output | seen if seen.get("home") else seen | output
             query = {"after": page.json.get("next", "")}
 
     async def download(self, url: str) -> AsyncGenerator[bytes]:

@@ -83,7 +83,7 @@ async def result_folder(farm: FarmClient, job: str, output: str, expected: str) 
     `output`: the folder to which they are delivered. Raises `FarmError`.
     """
     paths = []
-    async with aclosing(farm.job_outputs(job)) as results:
+    async with aclosing(farm.made_files(job)) as results:
         async for made in results:
             paths.append(made.saved_as or made.path)
             if len(paths) == _RESULTS_TO_LOCATE:
@@ -132,7 +132,7 @@ async def fetch_results(
     """
     newest: dict[str, wire.MadeFile] = {}
     undelivered: dict[str, int] = {}
-    async for output in farm.job_outputs(job):
+    async for output in farm.made_files(job):
         if output.path not in newest or newest[output.path].at < output.at:
             newest[output.path] = output
         if not output.home:

@@ -164,7 +164,7 @@ class KeptFrameFiles:
         keep, context = self._keep, self._context
         async with FarmClient(context.url()) as farm:
             earlier = await farm.call(routes.FETCH_FINISHED_FRAMES, job_id, fresh=True)
-            made = {one.path: one async for one in farm.job_outputs(job_id)}
+            made = {one.path: one async for one in farm.made_files(job_id)}
         folder = await asyncio.to_thread(self._earlier_folder, job_id)
         old = _absolute(earlier.settings, folder or OUTPUTS_REFERENCE)
         if not earlier.frames or not rules.has_same_files(old, new):

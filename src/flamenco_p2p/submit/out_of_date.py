@@ -340,14 +340,14 @@ class Comparison:
         if source.output and any(one.startswith(path_key(source.output)) for one in changed):
             # The job's own results, such as a video in a copied folder, are no changed inputs.
             with suppress_status(404):
-                async for made in self.farm.job_outputs(source.job_id):
+                async for made in self.farm.made_files(source.job_id):
                     changed.pop(path_key(f"{source.output}/{made.path}"), None)
         return causes, changed
 
     async def _awaited_results(self, source: JobSource, read: JobSource) -> _AwaitedResults:
         made: dict[str, list[MadeFile]] = {}
         if read.output and await self.status(read.job_id) != "deleted":
-            async for one in self.farm.job_outputs(read.job_id):
+            async for one in self.farm.made_files(read.job_id):
                 made.setdefault(path_key(f"{read.output}/{one.path}"), []).append(one)
         is_whole = bool(made) and await self.status(read.job_id) == "completed"
         return _AwaitedResults(result_folders(read), await self._ended_s(source), made, is_whole)
@@ -418,7 +418,7 @@ class Comparison:
         """
         if (ended_s := await self._ended_s(source)) == math.inf:
             return ended_s
-        made = [one async for one in self.farm.job_outputs(source.job_id)]
+        made = [one async for one in self.farm.made_files(source.job_id)]
         newest = {one.path: one.at / 1000 for one in sorted(made, key=lambda one: one.at)}
         return min(newest.values(), default=ended_s)
 
@@ -507,7 +507,7 @@ class Comparison:
             return _SKIPPED_MISSING
         if not source.output:
             return MISSING if await drives.run(folder, missing_in_shared_folder, source) else ""
-        made = [one async for one in self.farm.job_outputs(source.job_id)]
+        made = [one async for one in self.farm.made_files(source.job_id)]
         newest = {one.path: one for one in sorted(made, key=lambda one: one.at)}
         frames = source.folders[0] if source.has_own_folder else Path(source.output_path).parent
         tests = f"{Path(frames).as_posix()}/test"

@@ -136,7 +136,7 @@ class _Client:
         job = parse_id(job_id)
         return await self._node.call(lambda to: to.manager.keeping.finished_frames(job))
 
-    async def job_outputs(self, job_id):
+    async def made_files(self, job_id):
         page = await fetch_job_outputs(SimpleNamespace(query={}), self._node, parse_id(job_id))
         for output in page.outputs:
             yield output

@@ -160,4 +160,4 @@ async def test_a_changed_result_is_known_if_one_of_two_answers_is_the_managers(
     app = web.Application()
     app.router.add_get(routes.FETCH_JOB_OUTPUTS.path, handle)
     async with served(app) as url, FarmClient(url) as client:
-        assert [one.changed async for one in client.job_outputs("job")] == [True]
+        assert [one.changed async for one in client.made_files("job")] == [True]

@@ -70,7 +70,7 @@ def files(*, job: str | None) -> None:
 
 async def _first_outputs(farm: FarmClient, job: str, limit: int | None) -> list[MadeFile]:
     outputs: list[MadeFile] = []
-    async with aclosing(farm.job_outputs(job)) as all_outputs:
+    async with aclosing(farm.made_files(job)) as all_outputs:
         while len(outputs) != limit and (result := await anext(all_outputs, None)):
             outputs.append(result)
     return outputs
