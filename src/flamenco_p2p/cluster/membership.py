@@ -39,6 +39,7 @@ log = logging.getLogger(__name__)
 # keep their place in the address book.
 MAX_TOLD = 4
 REFUSAL_VALID_S = 5.0
+REDIALLED_S = 60.0  # A rejected node that still runs is met again within this time.
 # A disconnected temporary node is remembered this long, which is longer than a handshake takes.
 TEMPORARY_KEPT_S = 10.0
 # A machine that a person has named may connect for this long, as the person may take a while to
@@ -155,6 +156,14 @@ class Membership(NetworkPolicy):
         """Return the connected nodes that share no log with this one."""
         peers = self.transport.peers.best_connections()
         return {peer.node: peer.peer_greeting for peer in peers if not peer.is_same_version}
+
+    def other_version_of(self, node: NodeId) -> str:
+        """Return the version of a running node that shares no log with this one; else ""."""
+        if (peer := self.transport.peer(node)) is not None:
+            return "" if peer.is_same_version else peer.peer_greeting.version
+        refused = self.incompatible_nodes.get(node)
+        is_running = refused is not None and clock.steady_s() - refused.seen_s < REDIALLED_S
+        return refused.greeting.version if refused and is_running else ""
 
     def is_member(self, node: NodeId) -> bool:
         return node in self.nodes
@@ -403,7 +412,7 @@ class Membership(NetworkPolicy):
     def on_incompatible_version(self, greeting: Greeting, url: str) -> None:
         if greeting.node not in self.incompatible_nodes:
             log.warning(
-                "“%s” at %s runs flamenco-p2p %s, this node %s: incompatible; update the older one",
+                "“%s” at %s runs flamenco-p2p %s, this node %s: update it by hand",
                 greeting.name, url, greeting.version, __version__,
             )  # fmt: skip
         self.incompatible_nodes[greeting.node] = ForeignNode(greeting, url, clock.steady_s())

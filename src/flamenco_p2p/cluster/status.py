@@ -334,7 +334,7 @@ class ClusterStatus:
                 online=online, applied=applied,
                 lag=max(0, newest - applied) if online and member is not None else 0,
                 seen_s=0.0 if own or peer else member.silence_s if member else None, why=why,
-                version="" if greeting is None else greeting.version,
+                version=membership.other_version_of(node) or (greeting.version if greeting else ""),
                 copied_from=None if greeting is None else greeting.copied_from,
                 clock_ahead_s=None if peer is None else peer.clock_ahead_s,
                 temporary=membership.is_temporary(node), relayed=bool(peer and peer.relay_url),
@@ -346,8 +346,8 @@ class ClusterStatus:
 
     def _contact(self, node: NodeId, peer: Connection | None) -> Contact:
         now_s, membership = clock.steady_s(), self._membership
-        if peer is not None and not peer.is_same_version:
-            return Contact.ENDED
+        if membership.other_version_of(node):
+            return Contact.OTHER_VERSION
         if node == self._node or (peer is not None and now_s - peer.heard_s < SILENT_AFTER_S):
             return Contact.RESPONDS
         if self._is_locked_out():
@@ -370,8 +370,8 @@ class ClusterStatus:
     def _node_state(self, node: NodeId, member: Member | None) -> tuple[int, bool, str]:
         """Return a node's applied index, whether it is online, and if not, why."""
         peer = self._membership.transport.peer(node)
-        if peer is not None and not peer.is_same_version:
-            return 0, False, f"it runs another version, {peer.peer_greeting.version}"
+        if version := self._membership.other_version_of(node):
+            return 0, False, f"it runs another version, {version}"
         if node == self._node:
             return self.replica.applied_index, True, DISK_FULL if self.replica.disk_full else ""
         if peer is not None and peer.disk_full:
@@ -486,7 +486,7 @@ class ClusterStatus:
                 yield (
                     f"“{other.greeting.name}” at {other.url} runs flamenco-p2p "
                     f"{other.greeting.version}, this machine {__version__}. They cannot work "
-                    "together: update the older one."
+                    "together: install this version there, as you did the first time."
                 )
 
 

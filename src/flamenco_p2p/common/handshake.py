@@ -68,8 +68,8 @@ def other_version(kind: CallerKind, caller: str, node: str, url: str) -> OtherVe
         remedy = "Update the farm on its page, under “Machines”."
     elif not is_behind:
         remedy = (
-            "Update the farm on its page, under “Machines”, "
-            f"or install {caller} on that machine and start its node again."
+            f"Restart that node if {caller} is installed on its machine. "
+            "Otherwise, update the farm on its page, under “Machines”."
         )
     elif kind is CallerKind.ADDON:
         remedy = f"Press “Update the Add-on”, or get the new add-on at {url}/get."

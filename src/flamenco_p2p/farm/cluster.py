@@ -26,8 +26,14 @@ class Contact(StrEnum):
     RESPONDS = "responds"
     UNKNOWN = "unknown"  # it has not tried, or only for a moment
     SILENT = "silent"
-    ENDED = "ended"  # its machine refuses connections, or runs another version
+    ENDED = "ended"  # its machine refuses connections
+    OTHER_VERSION = "other version"  # it runs, but shares no log with this node
     LOCKED_OUT = "locked out"  # the locked farm answers, but does not admit this node
+
+    @property
+    def has_left(self) -> bool:
+        """Whether the node certainly works on none of this branch's tasks."""
+        return self in (Contact.ENDED, Contact.OTHER_VERSION)
 
 
 class NodeView(Struct, frozen=True, kw_only=True):

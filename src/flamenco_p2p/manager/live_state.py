@@ -16,7 +16,6 @@ from msgspec import structs
 from flamenco_p2p import clock
 from flamenco_p2p.common.errors import NotAllowed, NotManager
 from flamenco_p2p.farm import events
-from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.ids import JobId, NodeId, TagId, TaskKey, WorkerId
 from flamenco_p2p.farm.job_reports import JobState, JobSummary
 from flamenco_p2p.farm.jobs import Job
@@ -343,7 +342,7 @@ class LiveState:
             states, machines, failed, is_paused=self._is_paused(), checking=checking,
             finishing=len(pausing - machines - repeating),
             undelivered=self.count_undelivered_jobs(),
-            has_silent_machine=any(one.contact != Contact.ENDED for one in self.absent.values()),
+            has_silent_machine=any(not one.contact.has_left for one in self.absent.values()),
         )  # fmt: skip
         return text, dict(+states)
 

@@ -25,7 +25,7 @@ from flamenco_p2p.system import networks
 from flamenco_p2p.system.background import repeat
 
 CHECK_INTERVAL_S: Final = 2.0
-_GONE: Final = (Contact.SILENT, Contact.ENDED, Contact.LOCKED_OUT)
+_GONE: Final = (Contact.SILENT, Contact.ENDED, Contact.OTHER_VERSION, Contact.LOCKED_OUT)
 _NO_NETWORK: Final = (
     "This machine is not connected to a network, so it cannot reach the others. "
     "Plug in its cable, or join a Wi-Fi network."

@@ -13,7 +13,7 @@ import psutil
 import pytest
 from PIL import Image
 
-from flamenco_p2p import __version__
+from flamenco_p2p import __version__, routes
 from flamenco_p2p.common.machine.node_search import read_address
 from flamenco_p2p.common.machine.program_folder import COMMITTED_FILE
 from flamenco_p2p.distribution.archives import wheel_contents
@@ -200,6 +200,7 @@ def test_a_farm_gets_a_new_format_while_it_renders(tmp_path: Path) -> None:
         failing = gate.canary(asked=anna)
         (other,) = {bert, carl} - {failing}
         assert (format_of(failing), format_of(other)) == (FORMAT + 1, FORMAT)
+        assert "shot" in command(failing, "jobs")
         kill_new_version(nodes[failing])
         wait(lambda: not (now := report(other))["is_running"] and "has failed" in now["headline"])
         assert gate.rows(anna)[other.name]["state"] == "outdated"
@@ -218,6 +219,7 @@ def test_a_farm_gets_a_new_format_while_it_renders(tmp_path: Path) -> None:
             wait(lambda: gate.rows(anna) and following.done())
         assert "All machines that are on have version 90.0.0." in following.result()
         assert "newer format" in report(carl)["why_no_undo"]
+        ask(carl, "POST", routes.UNDO_UPDATE.path).says(409)  # Dora is still updated below.
 
         assert len({frame for _, frame in gate.begun()}) < FRAMES
         gate.open()

@@ -117,12 +117,13 @@ class Coordinator:
 
     async def undo(self, request: RequestId) -> None:
         """Let the machines of the last update go back, this one last. Raises `FarmError`."""
-        await self.cancel(request)  # else they would be updated again
         machines = await self._survey()
         if any(one.is_going_back for one in machines):
             return
         if why := rules.why_no_undo(machines):
             raise Conflict(why)
+        await self.cancel(request)  # else they would be updated again
+        machines = await self._survey()  # further machines may have been told to switch meanwhile
         own, urls = format_id(self.context.node), {format_id(n.id): n.url for n in self._members()}
         failures = []
         for machine in sorted(rules.last_updated(machines), key=lambda one: one.node == own):

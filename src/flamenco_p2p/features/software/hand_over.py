@@ -2,13 +2,16 @@
 
 import os
 import signal
+import socket
 import subprocess
 import sys
 from collections.abc import Sequence
+from pathlib import Path
+from urllib.parse import urlsplit
 
 from flamenco_p2p.cli.hints import data_dir_in, started_as
 from flamenco_p2p.cli.interrupts import STOP_SIGNALS
-from flamenco_p2p.common.machine.node_search import data_folder_in
+from flamenco_p2p.common.machine.node_search import data_folder_in, read_address
 from flamenco_p2p.data_folder import default_folder
 
 
@@ -27,7 +30,10 @@ def run_current_version(arguments: Sequence[str]) -> None:
 
     if updates.INSTALLED_VARIABLE in os.environ:
         return
-    if (current := updates.read_state(data_dir).current) is None:
+    state = updates.read_state(data_dir)
+    # A canary accepts only its own commands. But the former version must start it, to roll back.
+    canary = state.canary if state.canary and _is_node_running(data_dir) else None
+    if (current := canary.order.build if canary else state.current) is None:
         return
     folder = updates.build_folder(data_dir, current)
     argv, variables = updates.command_for(data_dir, folder, arguments)
@@ -38,3 +44,14 @@ def run_current_version(arguments: Sequence[str]) -> None:
     else:
         signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)  # until that version's `main`
         os.execve(argv[0], argv, variables)  # noqa: S606 -- this program
+
+
+def _is_node_running(data_dir: Path) -> bool:
+    if (url := read_address(data_dir)) is None:
+        return False
+    address = urlsplit(url)
+    try:
+        socket.create_connection((address.hostname, address.port or 80), timeout=5).close()
+    except OSError:
+        return False
+    return True

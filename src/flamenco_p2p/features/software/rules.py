@@ -15,7 +15,7 @@ from msgspec import structs
 from flamenco_p2p.common.text import count_noun, join_names
 from flamenco_p2p.common.versions import Rank, version_key
 from flamenco_p2p.farm import software as records
-from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.devices import NO_DEVICE_NEED, RenderDevices
 from flamenco_p2p.farm.ids import format_id
 from flamenco_p2p.farm.jobs import Job
@@ -32,6 +32,8 @@ _STEPS: Final = {
     UpdateStep.STARTING: "starts the new version",
     UpdateStep.CANARY: "runs the new version as a canary",
 }
+
+_FIRST_UPDATED: Final = "0.6.0"  # Earlier versions cannot connect.
 
 SETTLED_STEPS: Final = (UpdateStep.NONE, UpdateStep.CANARY)
 """A machine runs one version, and is not about to start another."""
@@ -184,13 +186,7 @@ def farm_update(
     builds = {one.build for one in machines if one.build is not None}
     version = machines[0].version if build is None else _title(build, builds)
     rows = [_row(one, build, builds, waits=one in waiting) for one in machines]
-    rows += [
-        MachineUpdate(
-            node=format_id(one.id), name=one.name, version=one.version or "unknown",
-            state="off", text="does not answer",
-        )
-        for one in off
-    ]  # fmt: skip
+    rows += map(_row_without_answer, off)
     possible = [one for one in rows if one.state in ("outdated", "failed")]
     offer = f"Update {count_noun(len(possible), 'machine')} to {version}"
     headline = _headline(rows, version, is_running=is_running)
@@ -247,6 +243,18 @@ def _row(
         version=machine.version if machine.build is None else _title(machine.build, builds),
         notes=machine.notes, blender_offer=machine.blender_offer,
     )  # fmt: skip
+
+
+def _row_without_answer(node: NodeView) -> MachineUpdate:
+    row = MachineUpdate(
+        node=format_id(node.id), name=node.name, version=node.version or "unknown",
+        state="off", text="does not answer",
+    )  # fmt: skip
+    is_running = node.contact is Contact.OTHER_VERSION
+    if is_running and version_key(node.version) < version_key(_FIRST_UPDATED):
+        how = "Install the new version there, as you did the first time."
+        return structs.replace(row, state="by-hand", text=f"is not updated by the farm. {how}")
+    return row
 
 
 def _headline(rows: Sequence[MachineUpdate], version: str, *, is_running: bool) -> str:

@@ -10,7 +10,6 @@ from msgspec import structs
 
 from flamenco_p2p.common.errors import FarmError, Unknown
 from flamenco_p2p.common.notices import Notice
-from flamenco_p2p.farm.cluster import Contact
 from flamenco_p2p.farm.ids import format_id, format_task_id
 from flamenco_p2p.farm.job_decisions import HandBackTasks
 from flamenco_p2p.manager.context import ManagerPart
@@ -150,7 +149,7 @@ class TaskTimeouts(ManagerPart):
 
     async def _why_move(self, lease: Claim, now_ms: int) -> str:
         absence, since_ms = self._live_state.absent.get(lease.worker), lease.suspended_ms
-        if absence and absence.contact is Contact.ENDED and await self._has_taker(lease):
+        if absence and absence.contact.has_left and await self._has_taker(lease):
             return "Given to another machine, as flamenco-p2p has ended on its own one"
         if since_ms is None:
             return ""

@@ -137,6 +137,8 @@ def _absent(
     state, text = MachineState.NOT_RESPONDING, "not responding"
     if absence.contact is Contact.ENDED:
         state, text = MachineState.OFF, "off: flamenco-p2p has ended there"
+    if absence.contact is Contact.OTHER_VERSION:
+        state, text = MachineState.NOT_RENDERING, "on, but with another version"
     if absence.contact is Contact.LOCKED_OUT:
         text = "not connected: its locked farm does not admit this machine"
     if repeated:

@@ -76,7 +76,8 @@ export function fetchBlenderButton(node) {
 function undo({ former_version: former, why_no_undo: obstacle }) {
   if (obstacle) return html`<p class="small dim">${obstacle}</p>`;
   const act = () => runAction([PATH], () => request('POST', `${PATH}/undo`), () => `The machines go back to ${former}, each after its frame.`).then(() => refetch(PATH));
-  return html`<p>${actionButton({ name: 'Undo the update', fits: Boolean, confirm: () => `Let the updated machines go back to ${former}?`, act }, farm.readOnly ? [] : [former])}</p>`;
+  const confirm = () => `Let the updated machines go back to ${former}? They may render some frames again. Afterwards, quit the program on the machine that you have updated by hand.`;
+  return html`<p>${actionButton({ name: 'Undo the update', fits: Boolean, confirm, act }, farm.readOnly ? [] : [former])}</p>`;
 }
 
 /** @param {any} update */

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from flamenco_p2p.farm.cluster import NodeView
+from flamenco_p2p.farm.cluster import Contact, NodeView
 from flamenco_p2p.farm.ids import NodeId
 from flamenco_p2p.farm.software import Build, MachineSoftware, UpdateFailure, UpdateStep
 from flamenco_p2p.features.software.rules import (
@@ -131,6 +131,13 @@ def test_a_machine_whose_program_was_replaced_is_not_called_older() -> None:
     replaced = MachineSoftware(node="a", name="a", version=OLD.version, by_hand="Restart it.")
     report = farm_update([replaced, machine("b")], (), None)
     assert report.headline == "a needs a restart or an update by hand."
+
+
+def test_a_running_machine_that_cannot_connect_is_updated_by_hand() -> None:
+    old = NodeView(id=NodeId(bytes(16)), name="b", version="0.5.0", contact=Contact.OTHER_VERSION)
+    report = farm_update([machine("a", NEW)], [old], None)
+    assert report.machines[1].state == "by-hand"
+    assert report.headline.startswith("b has an older version")
 
 
 def test_the_version_of_a_machine_that_is_off_is_never_empty() -> None:

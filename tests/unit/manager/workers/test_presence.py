@@ -59,6 +59,11 @@ async def test_a_frame_waits_for_a_silent_machine_but_not_for_an_ended_program(
     assert said(farm, box, Contact.SILENT) == "off: flamenco-p2p has ended there"
 
 
+async def test_a_machine_with_another_version_is_not_called_off(farm: SmallFarm) -> None:
+    box = await farm.worker("box", node=BOX)
+    assert said(farm, box, Contact.OTHER_VERSION) == "on, but with another version"
+
+
 async def test_a_machine_that_is_back_is_on_before_its_worker_has_started(farm: SmallFarm) -> None:
     box = await farm.worker("box", node=BOX)
     for status, while_away in (
