@@ -64,7 +64,7 @@ def open_as_this_version(folder: Path, member_id: MemberId, way_back: WayBack) -
             except ProgramTooOld:
                 way_back.restore(_replicated_files(folder))
                 raise
-        disk.write_atomically(folder / VERSION_FILE, own.encode())
+        disk.write_atomically(folder / VERSION_FILE, own.encode(), private=True)
         disk.flush(folder)
         # Programs that wrote no such file cannot go back, and the others need no copy of data that
         # they can still read.

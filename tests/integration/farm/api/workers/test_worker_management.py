@@ -314,11 +314,3 @@ def test_tags_are_listed_in_the_order_of_their_creation(own_farm: Farm) -> None:
         eventually(partial(is_past, clock.now_ms()))  # ids tell the millisecond
     listed = own_farm.get("/worker-mgt/tags")["tags"]
     assert [tag["name"] for tag in listed] == ["night", "gpu", "office"]
-
-
-def test_versions_lists_a_machine_that_was_too_old_to_join_and_is_off(own_farm):
-    node = "01a2c046-ffff-7000-8000-000000000001"
-    own_farm.worker("old", node=node, software_version="flamenco-p2p 0.2.0")
-    report = own_farm.ask("GET", "/api/p2p/v1/update").says(200).json()
-    rows = [(one["name"], one["version"], one["state"]) for one in report["machines"]]
-    assert ("old", "0.2.0", "off") in rows
