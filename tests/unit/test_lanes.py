@@ -129,7 +129,8 @@ def test_each_lane_is_shown_and_any_failure_counts(failing, monkeypatch, tmp_pat
     monkeypatch.setattr(side_by_side, "ROOT", tmp_path)
     ended = side_by_side.run(["first", "second", "last"], ())
     assert [one.lane for one in ended if one.failed] == failing.split()
-    assert "".join(one.end_of_failure for one in ended).endswith(failing and f"ran {failing}\n")
+    repeated = "".join(one.end_of_failure for one in ended)
+    assert repeated.splitlines()[-1:] == ([f"ran {failing}"] if failing else [])
     assert sorted(capsys.readouterr().out.splitlines()) == ["ran first", "ran last", "ran second"]
 
 
