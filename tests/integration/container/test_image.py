@@ -1,6 +1,7 @@
 """The image of `examples/Dockerfile` works in a farm: with Compose, alone, and in a pod."""
 
 import re
+import json
 import shutil
 from pathlib import Path
 from typing import Any
@@ -83,14 +84,15 @@ def test_a_server_renders_manages_and_stays_the_same_machine_with_a_new_image(
         server.up()
     finally:
         podman.run("tag", "newer", IMAGE)
-    before = other_node(studio, anna)
-    assert (before["name"], before["version"]) == ("nas", "0.4.9")
     studio.wait(server.is_healthy, "the node is healthy")
-    render_a_frame(studio, anna)
-    (worker,) = workers(anna)
-    assert blenders(anna) == {("5.2", "embedded")}
-
     studio.wait(lambda: update_state(anna, "nas")[0] == "by-hand", "the farm asks for an image")
+    (before,) = (one for one in anna.get(f"{P2P}/cluster")["nodes"] if one["name"] == "nas")
+    assert (before["version"], before["online"]) == ("0.4.9", False)
+    at = f"http://{studio.machines[-1].address}:{PORT}"
+    listed = ("exec", "-T", "node", "flamenco-p2p", "workers", "--json")
+    (worker,) = studio.wait(
+        lambda: json.loads(server.compose(*listed))["workers"], "it has a worker"
+    )
     assert f"needs the image of version {__version__}." in update_state(anna, "nas")[1]
     with anna.command("update", "--from", anna.name) as update:
         assert "No machine can be updated" in update.wait_output(status=2)
@@ -100,15 +102,15 @@ def test_a_server_renders_manages_and_stays_the_same_machine_with_a_new_image(
     assert other_node(studio, anna)["id"] == before["id"]
     render_a_frame(studio, anna)
     assert [one["id"] for one in workers(anna)] == [worker["id"]]
+    assert blenders(anna) == {("5.2", "embedded")}
 
-    studio.wait(lambda: "2 done" in anna.run("status"), "both jobs are delivered")
+    studio.wait(lambda: "1 done" in anna.run("status"), "the job is delivered")
     studio.wait(lambda: anna.cluster().lag == 0, "the server has all changes")
     anna.stop()
     status = ("exec", "-T", "node", "flamenco-p2p", "status")
-    at = f"http://{studio.machines[-1].address}:{PORT}"
     studio.wait(lambda: "Manager: nas" in server.compose(*status), "the server manages the farm")
-    assert "2 done" in server.compose(*status)
-    assert "2 done" in anna.run("status", "--manager", at)
+    assert "1 done" in server.compose(*status)
+    assert "1 done" in anna.run("status", "--manager", at)
     server.compose("stop")
     assert server.exit_status() == 0
     assert "The node has stopped." in server.output()
