@@ -1,7 +1,7 @@
 """The image of `examples/Dockerfile` works in a farm: with Compose, alone, and in a pod."""
 
-import re
 import json
+import re
 import shutil
 from pathlib import Path
 from typing import Any
