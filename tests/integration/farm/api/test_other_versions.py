@@ -21,7 +21,7 @@ OLDER = {"User-Agent": "flamenco-p2p/0.5.0"}
         (OLDER, "newer than this command or script (0.5.0). Install the node's version"),
         ({"User-Agent": "flamenco-p2p/90.0.0"}, "older than this command or script (90.0.0)"),
         ({"User-Agent": "flamenco-p2p add-on/0.5.0 Blender/5.2.0"}, "“Update the Add-on”"),
-        ({"User-Agent": "flamenco-p2p add-on/90.0.0"}, "older than this add-on (90.0.0). Update"),
+        ({"User-Agent": "flamenco-p2p add-on/90.0.0"}, "older than this add-on (90.0.0). Restart"),
         ({"User-Agent": "Mozilla/5.0", VERSION_HEADER: "90.0.0"}, "older than this machine"),
     ],
 )

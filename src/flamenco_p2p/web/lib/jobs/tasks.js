@@ -5,7 +5,7 @@
  * Rows are as in the API's `JobCells`. A task's details are requested when people look at it.
  */
 
-/** @typedef {[number, string, string, string, number, number, string, number, string, string, string, number, [number, number][]?]} Cell */
+/** @typedef {[number, string, string, string, number, number, string, number, string, string, string, number, [number, number][]]} Cell */
 
 /** The columns of a row. */
 export const NO = 0, NAME = 1, TYPE = 2, STATUS = 3, STEPS = 4, TOTAL_STEPS = 5, WORKER = 6, SECONDS = 7, FRAMES = 8, ROLE = 9, OTHER_FRAMES = 10, SHOWN_TASKS = 12;
