@@ -90,12 +90,13 @@ def test_saving_or_cancelling_after_the_first_job_leaves_nothing_of_a_set(
     client: FarmClient, farm: Farm, scene: Path, words: str | None
 ) -> None:
     class Interrupted(FarmClient):
-        def job(self, job_id: str) -> Job:
-            if words:
+        def begin_submission(self, *arguments: Any) -> Submission:
+            is_second = bool(farm.get("/jobs")["jobs"])
+            if is_second and words:
                 os.utime(scene)
-            else:
+            elif is_second:
                 reporter.stop_requested.set()
-            return super().job(job_id)
+            return super().begin_submission(*arguments)
 
     reporter = ProgressReporter(Submission())
     requests = [job_request(scene, name=one, recipe={"labels": {"variant": one}}) for one in "ab"]

@@ -154,10 +154,11 @@ def test_a_set_does_not_end_while_it_is_submitted(watch: Watch, farm: Farm) -> N
 
 def test_an_ended_set_has_the_warnings_of_all_its_jobs(watch: Watch, farm: Farm) -> None:
     member, worker = {"id": str(uuid.uuid4()), "name": "chair", "size": 2}, farm.worker()
-    for name, remarks in (("day", []), ("night", ["It is dark."])):
+    dark = {"code": "dark", "values": {"text": "It is dark."}}
+    for name, remarks in (("day", []), ("night", [dark])):
         job = farm.submit(name=name, submitter=ME, set=member)["id"]
         while farm.job(job)["status"] != "completed":
-            worker.report(worker.gets()["uuid"], taskStatus="completed", remarks=remarks).says(204)
+            worker.report(worker.gets()["uuid"], taskStatus="completed", notices=remarks).says(204)
     assert [one.details for one in watch.refresh().jobs[0].notices] == ["night: It is dark."]
 
 

@@ -167,7 +167,7 @@ async def test_start_steps_and_end_are_reported_in_order(
         assert await run.run()
     first, *_, last = farm.updates
     assert first == {"activity": "Started", "taskStatus": "active"}
-    assert (last["activity"], last["taskStatus"]) == ("Completed", "completed")
+    assert (last["activity"], last["taskStatus"]) == ("Completed (no rendering)", "completed")
     steps = [update["steps_completed"] for update in farm.updates if "steps_completed" in update]
     assert steps == sorted(steps)
     assert steps[-1] == 4
