@@ -76,7 +76,7 @@ export function fetchBlenderButton(node) {
 function undo({ former_version: former, why_no_undo: obstacle }) {
   if (obstacle) return html`<p class="small dim">${obstacle}</p>`;
   const act = () => runAction([PATH], () => request('POST', `${PATH}/undo`), () => `The machines go back to ${former}, each after its frame.`).then(() => refetch(PATH));
-  const confirm = () => `Let the updated machines go back to ${former}? They may render some frames again. Afterwards, quit the program on the machine that you have updated by hand.`;
+  const confirm = () => `Some frames may be rendered again, and you must quit the program on the machine that you have updated by hand. Let the other machines go back to ${former}?`;
   return html`<p>${actionButton({ name: 'Undo the update', fits: Boolean, confirm, act }, farm.readOnly ? [] : [former])}</p>`;
 }
 
