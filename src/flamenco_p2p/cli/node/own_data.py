@@ -6,6 +6,7 @@ People may have put their own files there, such as scenes, job types or delivere
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from flamenco_p2p.cluster.persistence import way_back
 from flamenco_p2p.common.machine import own_files
 from flamenco_p2p.common.machine.node_search import DATA_MARK
 from flamenco_p2p.common.machine.own_folders import (
@@ -14,6 +15,7 @@ from flamenco_p2p.common.machine.own_folders import (
     delete_paths,
     delete_tree,
     is_link,
+    is_own,
     own_folders_in,
 )
 from flamenco_p2p.common.machine.own_names import DATA_FOLDER
@@ -73,7 +75,8 @@ def _trees(data_dir: Path, folders: list[Path]) -> list[Path]:
     """Return the marked folders in those of the node's folders that are no links."""
     places = ("work/inputs", "work/outputs", "programs", "submitting", updates.FOLDER)
     parents = {data_dir / place for place in places}.intersection(folders)
-    return [tree for parent in parents for tree in own_folders_in(parent)]
+    former_data = filter(is_own, [data_dir / way_back.FOLDER])
+    return [*former_data, *(tree for parent in parents for tree in own_folders_in(parent))]
 
 
 def _last_files(data_dir: Path) -> list[Path]:

@@ -10,10 +10,12 @@ from pathlib import Path
 
 import pytest
 
+from flamenco_p2p.cli.node import own_data
 from flamenco_p2p.cluster.persistence import version_change
 from flamenco_p2p.cluster.persistence.recovery import RAFT_DB, SNAPSHOT_FOLDER
 from flamenco_p2p.cluster.persistence.way_back import FOLDER, WayBack
 from flamenco_p2p.common.errors import ProgramTooOld
+from flamenco_p2p.data_folder import DataFolder
 from flamenco_p2p.raft.types import MemberId
 from flamenco_p2p.store import database, tables
 from flamenco_p2p.store.snapshots import FARM_DB, stored_snapshots
@@ -128,6 +130,13 @@ def test_a_database_of_this_machine_goes_back_only_if_its_format_has_changed(
             db.execute("CREATE TABLE later (one)")
     Start(folder)
     assert (path.read_bytes() == before) is is_converted
+
+
+def test_removing_the_program_during_a_trial_deletes_the_former_data(folder: Path) -> None:
+    with next_version():
+        assert Start(folder).way_back.is_open
+    own_data.delete(DataFolder(folder))
+    assert not (folder / FOLDER).exists()
 
 
 def test_damaged_tables_are_rebuilt_before_the_log_is_cut(folder: Path) -> None:
